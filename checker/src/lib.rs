@@ -69,3 +69,4 @@ pub use white_box::WhiteBox;
 
 #[cfg(test)]
 mod tests;
+pub use steps::restart::StoredReplica;

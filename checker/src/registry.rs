@@ -320,8 +320,8 @@ checks! {
         "While nothing is disturbed, a request or a new leader waits no longer than the network and the disks need.",
         "delayed operations complete as soon as their condition holds";
     FETCH_PROGRESS = WhiteBox(Memory) "fetch-progress",
-        "A partition of a consumer starved",
-        "While nothing is disturbed, each partition of a consumer that has records to read advances, however slow the consumer is.",
+        "A partition of a consumer or a follower starved",
+        "While nothing is disturbed, each partition of a consumer that has records to read advances, however slow the consumer is. So does each follower outside the ISR, unless it is throttled.",
         "KIP-74; remote.fetch.max.wait.ms";
     CALM_CLUSTER = WhiteBox(Memory) "calm-cluster",
         "An undisturbed cluster acted as after a fault",
@@ -333,7 +333,7 @@ checks! {
         "offsets.retention.minutes, transactional.id.expiration.ms, producer.id.expiration.ms; KIP-211";
     NODE_STATE = WhiteBox(Memory) "node-state",
         "The state of a node contradicts its log",
-        "A replica's offsets, epochs and producers follow from its log, what it counts as synced is durable, and nodes at one metadata offset have the same metadata.",
+        "A replica's offsets, epochs and producers follow from its log, also after a restart. What a node counts as synced, committed or refused is so. Its roles are the registered ones, and nodes at one metadata offset have the same metadata.",
         "KIP-101, KIP-98, KIP-631; recovery-point-offset-checkpoint";
     REMOTE_COPY = WhiteBox(Memory) "remote-copy",
         "A segment in the object store differs from the log",
@@ -377,7 +377,7 @@ checks! {
         "__share_group_state; KIP-932";
     SHARE_PROGRESS = WhiteBox(Memory) "share-progress",
         "A share partition is stuck",
-        "In a calm cluster, a lock ends on time, and an available record reaches a waiting member unless the window is full.",
+        "In a calm cluster, a lock ends on time, and an available record reaches a waiting member unless the window is full. No partition of a member starves.",
         "share.partition.max.record.locks; KIP-932";
     SHARE_SETTLED = WhiteBox(FilesAndMessages) "share-settled",
         "A settled record was delivered again",
@@ -537,7 +537,7 @@ checks! {
         "KIP-848 (NoDoubleClientAssignment); KIP-429";
     STABLE_GROUP = WhiteBox(Memory) "stable-group",
         "A group counts as stable, but its assignment is not complete",
-        "In a stable group, every member has the group's epoch and exactly its target assignment, and no partition is in two targets.",
+        "In a stable group, every member has the group's epoch and exactly its target assignment, and no partition is in two targets. The coordinator skips no partition of a topic.",
         "KIP-848 (ValidStableGroupState)";
     COMMIT_FENCING = WhiteBox(Memory) "commit-fencing",
         "A commit of a former member was accepted",

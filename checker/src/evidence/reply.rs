@@ -87,6 +87,8 @@ pub struct Pace {
     pub round: Duration,
     /// No setting slows down replication on purpose.
     pub replicates_at_once: bool,
+    /// A replica outside the ISR may have to wait for a throttle.
+    pub has_throttles: bool,
     /// No quota holds back reads of the object store.
     pub reads_store_at_once: bool,
     /// The highest `remote.fetch.max.wait.ms`.

@@ -37,6 +37,8 @@ pub struct ShareDuty {
     pub starts_at_beginning: bool,
     pub read_committed: bool,
     pub delivery_limit: i16,
+    /// `share.record.lock.duration.ms`
+    pub lock: Duration,
     /// The `consumer_byte_rate` of each member.
     pub quota: Option<u64>,
 }

@@ -1,6 +1,7 @@
 //! Steps: checks that compare what one node does with its own log and metadata at that time. They also hold after a loss.
 
 pub(crate) mod calm;
+pub(crate) mod claims;
 pub(crate) mod coordinators;
 pub(crate) mod exchanges;
 pub(crate) mod isr;
@@ -8,6 +9,7 @@ pub(crate) mod node_state;
 pub(crate) mod queries;
 pub(crate) mod removal;
 pub(crate) mod replication;
+pub(crate) mod restart;
 pub(crate) mod shares;
 pub(crate) mod stability;
 pub(crate) mod storage;

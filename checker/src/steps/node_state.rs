@@ -4,8 +4,9 @@ use crate::evidence::context::Context;
 use crate::lineage::log::Log;
 use crate::lineage::replica::Horizons;
 use crate::lineage::tree::Kind;
-use broker_types::Offset;
 use broker_types::observation::{ProducerEntry, ReplicaState};
+use broker_types::{LeaderEpoch, Offset};
+use std::ops::Range;
 
 /// The first difference: what the replica has, and what follows from its log. `unsynced` is the first offset that is not durable.
 pub(crate) fn difference(
@@ -24,8 +25,25 @@ pub(crate) fn difference(
             format!("offset {offset} is not synced"),
         ]);
     }
-    let known_from = log.path.known_from().max(log.path.start()).max(horizons.deleted).max(horizons.compacted);
-    wrong_state(ctx, log, known_from, state)
+    let known_from = known_from(log, horizons);
+    wrong_state(ctx, log, known_from, state).or_else(|| forgotten_coordinator(log, known_from, state))
+}
+
+/// The first offset from which the judge and the replica both have all batches.
+pub(crate) fn known_from(log: Log<'_>, horizons: Horizons) -> Offset {
+    log.path.known_from().max(log.path.start()).max(horizons.deleted).max(horizons.compacted)
+}
+
+/// Without that epoch, a leader accepts the marker of a deposed coordinator.
+fn forgotten_coordinator(log: Log<'_>, known_from: Offset, state: &ReplicaState) -> Option<[String; 2]> {
+    let mut without = state.producers.iter().filter(|(_, entry)| entry.coordinator_epoch.is_none());
+    without.find_map(|(id, _)| {
+        let (_, last) = log.last_of(*id).filter(|(_, last)| last.kind.is_marker() && last.base >= known_from)?;
+        Some([
+            format!("no coordinator epoch for producer {id}"),
+            format!("its log has a marker at offset {}", last.base),
+        ])
+    })
 }
 
 /// The same for its epochs and producers alone. The batches below `known_from` may not be part of them.
@@ -35,16 +53,20 @@ pub(crate) fn wrong_state(
     known_from: Offset,
     state: &ReplicaState,
 ) -> Option<[String; 2]> {
-    wrong_epoch(log, known_from, state).or_else(|| wrong_producer(ctx, log, known_from, state))
+    wrong_epoch(log, known_from..log.path.end(), &state.epochs).or_else(|| wrong_producer(ctx, log, known_from, state))
 }
 
-fn wrong_epoch(log: Log<'_>, known_from: Offset, state: &ReplicaState) -> Option<[String; 2]> {
-    let parts = log.path.parts().filter(|(_, offsets)| offsets.end > offsets.start.max(known_from));
-    let mut edges =
-        parts.flat_map(|(epoch, offsets)| [(epoch, offsets.start.max(known_from)), (epoch, offsets.end + -1)]);
+/// Compares the first offsets of `epochs` with the batches `within` a part of the log.
+pub(crate) fn wrong_epoch(
+    log: Log<'_>,
+    within: Range<Offset>,
+    epochs: &[(LeaderEpoch, Offset)],
+) -> Option<[String; 2]> {
+    let parts = log.path.parts().map(|(epoch, all)| (epoch, all.start.max(within.start)..all.end.min(within.end)));
+    let parts = parts.filter(|(_, offsets)| !offsets.is_empty());
+    let mut edges = parts.flat_map(|(epoch, offsets)| [(epoch, offsets.start), (epoch, offsets.end + -1)]);
     edges.find_map(|(written, offset)| {
-        let (written, own) =
-            (written?, state.epochs.iter().rfind(|(_, start)| *start <= offset).map(|(epoch, _)| *epoch));
+        let (written, own) = (written?, epochs.iter().rfind(|(_, start)| *start <= offset).map(|(epoch, _)| *epoch));
         let name = || own.map_or("no leader epoch".to_owned(), |epoch| format!("leader epoch {epoch}"));
         (own != Some(written))
             .then(|| [format!("{} for offset {offset}", name()), format!("that batch has epoch {written}")])
@@ -65,7 +87,7 @@ fn wrong_producer(ctx: &Context, log: Log<'_>, known_from: Offset, state: &Repli
         let open =
             log.transaction_at(id, batch.end()).filter(|_| batch.kind == Kind::Transactional).map(|span| span.first);
         let why = |what: &str| format!("its last batch, at offset {}, {what}", batch.base);
-        let Some(ProducerEntry { epoch, last_sequence, last_offset, transaction_start }) = own else {
+        let Some(ProducerEntry { epoch, last_sequence, last_offset, transaction_start, .. }) = own else {
             let may_expire = ctx.producer_expiration_ms.is_some() && open.is_none();
             return (!may_expire).then(|| [format!("no entry for producer {id}"), why("is in the log")]);
         };

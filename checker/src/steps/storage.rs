@@ -32,16 +32,30 @@ pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &
             let cleaned = if keeps_starts { Offset::ZERO } else { ctx.cleaned_until(partition) };
             report(EPOCH_CACHE, 1, wrong_epoch_starts(replica, starts, deleted, cleaned));
         }
-        if let Some(segments) = &replica.segments {
-            let (checked, wrong) = indexes::check(segments, &replica.batches);
-            report(INDEX_ENTRIES, checked, wrong);
-        }
-        if let Some(snapshots) = &replica.producer_snapshots {
-            let (expires, cleaned) = (ctx.producer_expiration_ms.is_some(), ctx.cleaned_until(partition));
-            let (checked, wrong) = producers::check(replica, snapshots, expires, deleted, cleaned);
-            report(PRODUCER_SNAPSHOT, checked, wrong);
+        for (check, cases, wrong) in wrong_derived_files(partition, replica, ctx) {
+            report(check, cases, wrong);
         }
     }
+}
+
+/// Compares the indexes and the producer snapshots with the batches. Returns each check with its cases and its first finding.
+pub(crate) fn wrong_derived_files(
+    partition: TopicIdPartition,
+    replica: &ReplicaEnd,
+    ctx: &Context,
+) -> Vec<(&'static CheckInfo, u64, Option<String>)> {
+    let mut results = Vec::new();
+    if let Some(segments) = &replica.segments {
+        let (checked, wrong) = indexes::check(segments, &replica.batches);
+        results.push((INDEX_ENTRIES, checked, wrong));
+    }
+    if let Some(snapshots) = &replica.producer_snapshots {
+        let deleted = ctx.deleted_below.get(&partition).copied().unwrap_or_default();
+        let (expires, cleaned) = (ctx.producer_expiration_ms.is_some(), ctx.cleaned_until(partition));
+        let (checked, wrong) = producers::check(replica, snapshots, expires, deleted, cleaned);
+        results.push((PRODUCER_SNAPSHOT, checked, wrong));
+    }
+    results
 }
 
 fn describe(batch: &BatchEnd) -> String {

@@ -4,6 +4,7 @@
 mod boundaries;
 mod calm;
 mod changes;
+mod claims;
 mod cleaned;
 mod coordinator_answers;
 mod coordinator_logs;
@@ -204,6 +205,7 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
                 }
             }
             Event::Has(state, unsynced) => judge.replica_state(at, NodeId(2), state, *unsynced),
+            Event::Stores(stored) => judge.replica_stored(at, NodeId(2), &calm::state(), stored),
             Event::Drained => shares::drain(&mut judge),
             Event::Tiers(step) => step.report(&mut judge, at),
             Event::Stops(node) => judge.node_stopping(NodeId(*node)),
@@ -332,6 +334,7 @@ fn all_changes() -> impl Iterator<Item = &'static (&'static str, &'static str, C
         .chain(directories::CHANGES)
         .chain(tiers::CHANGES)
         .chain(shares::CHANGES)
+        .chain(claims::CHANGES)
 }
 
 #[test]

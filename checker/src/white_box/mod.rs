@@ -25,6 +25,7 @@ use crate::lineage::reach::Reach;
 use crate::promises::fencing::Fencing;
 use crate::registry::{Evidence, LOG_MATCHING, METADATA_LOG_MATCHING};
 use crate::steps::calm::{Calm, Case};
+use crate::steps::claims::Claims;
 use crate::steps::exchanges::Exchange;
 use crate::steps::isr::directories::Directories;
 use crate::steps::isr::eligible::EligibleLeaders;
@@ -53,6 +54,7 @@ pub struct WhiteBox {
     registrations: Registrations,
     reassignments: Reassignments,
     proposals: Proposals,
+    claims: Claims,
     directories: Directories,
     /// See [`Self::folder_lost`].
     lost_folders: BTreeSet<(NodeId, String)>,
@@ -88,6 +90,7 @@ impl WhiteBox {
             registrations: Registrations::default(),
             reassignments: Reassignments::default(),
             proposals: Proposals::default(),
+            claims: Claims::default(),
             directories: Directories::default(),
             lost_folders: BTreeSet::new(),
             eligible: EligibleLeaders::default(),
@@ -142,6 +145,9 @@ impl WhiteBox {
         self.observe_quorum(at, node, incarnation, fact);
         self.queries.observe(at, node, &mut self.partitions, fact);
         self.observe_coordinators(at, node, incarnation, fact, change);
+
+        let source = Source { ctx: &self.ctx, at, node, incarnation };
+        self.claims.observe(source, &mut self.findings, (&self.registrations, &self.partitions), fact);
     }
 
     /// What works in the cluster has changed, or may have changed.

@@ -22,7 +22,13 @@ impl WhiteBox {
     ) {
         let &Expired { partition, until, decided } = fact;
         self.findings.opportunity(DELETED_SEGMENTS, 1);
-        let log = self.log(node, partition, decided, rules, segments);
+        let mut log = self.log(node, partition, decided, rules, segments);
+        if rules.tiering.is_none() {
+            // Once tiering is off, a log has lost what it has offloaded, even if those files are not removed yet.
+            let replica = self.partitions.find(partition).and_then(|set| set.lineage.find(node));
+            log.start = log.start.max(replica.and_then(|one| one.past.bounds.latest().offloaded).unwrap_or_default());
+        }
+
         let tiered = self.both_tiers(node, partition, log);
         let Some(wrong) = retention::too_early(Log { segments: tiered.as_deref().unwrap_or(segments), ..log }, until)
         else {

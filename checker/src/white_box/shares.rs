@@ -1,5 +1,7 @@
 //! The facts of share groups. Members report their calls. Only our broker also reports its locks and its stored states.
 
+mod claims;
+
 use super::WhiteBox;
 use crate::evidence::context::seconds;
 use crate::evidence::summary::Scope;
@@ -7,9 +9,9 @@ use crate::findings::Source;
 use crate::lineage::reach::Reach;
 use crate::promises::shares::Consumption;
 use crate::registry::{
-    QUOTAS, SHARE_ANSWERS, SHARE_PROGRESS, SHARE_RECORDS, SHARE_SETTLED, SHARE_SKIPPED, SHARE_STATE,
+    NODE_STATE, QUOTAS, SHARE_ANSWERS, SHARE_PROGRESS, SHARE_RECORDS, SHARE_SETTLED, SHARE_SKIPPED, SHARE_STATE,
 };
-use crate::steps::shares::tenure::Tenure;
+use crate::steps::shares::tenure::{self, Tenure};
 use crate::steps::shares::{records, stored};
 use crate::steps::stability::last_stable_between;
 use crate::{Call, ShareCall, ShareDuty, SharedPart, SimTime};
@@ -20,13 +22,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// No connection is closed for being idle this long, in nanoseconds.
 const BRIEF_PAUSE: u64 = 500_000_000;
+/// A partition with records starves if fetches leave it aside this often for each of their partitions, and for this many nanoseconds.
+const TURNS: usize = 4;
+const STARVING: u64 = 5_000_000_000;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shares {
     tenures: BTreeMap<(NodeId, ShareKey), Tenure>,
     consumed: BTreeMap<ShareKey, Consumption>,
     /// Every state that a coordinator has written.
-    stored: BTreeMap<ShareKey, Vec<StoredShare>>,
+    stored: BTreeMap<ShareKey, Vec<StoredWrite>>,
     /// The last call of each open session, and the epoch of the next.
     sessions: BTreeMap<(NodeId, GroupId, MemberId), (Call, i32)>,
     /// The number of partitions of a topic when a group began to read it. It must read later ones from their beginning.
@@ -38,6 +43,14 @@ pub(super) struct Shares {
     ends: Vec<(ShareKey, Option<Vec<String>>)>,
 }
 
+#[derive(Clone, Debug)]
+struct StoredWrite {
+    state: StoredShare,
+    /// The partition of `__share_group_state`, and the last offset of the batch.
+    partition: i32,
+    last: Offset,
+}
+
 fn is_final(kind: Acknowledgement) -> bool {
     matches!(kind, Acknowledgement::Accept | Acknowledgement::Reject)
 }
@@ -47,7 +60,8 @@ impl WhiteBox {
         if let Observation::CoordinatorWrote(wrote) = fact {
             for fact in &wrote.facts {
                 if let CoordinatorFact::Share { key, state: Some(state), .. } = fact {
-                    self.shares.stored.entry(key.clone()).or_default().push((**state).clone());
+                    let write = StoredWrite { state: (**state).clone(), partition: wrote.partition, last: wrote.last };
+                    self.shares.stored.entry(key.clone()).or_default().push(write);
                 }
             }
         }
@@ -61,11 +75,16 @@ impl WhiteBox {
             Source { ctx: &self.ctx, at, node, incarnation },
             ShareKey { group: fact.group.clone(), partition: fact.partition },
         );
+        self.findings.opportunity(NODE_STATE, 1);
+        if let Some(why) = self.contradiction(node, &key, fact) {
+            self.findings.violation(NODE_STATE, source, || tenure::evidence(source, fact, why));
+        }
+
         self.shares.tenures.entry((node, key.clone())).or_default().observe(source, &mut self.findings, fact);
         match &*fact.event {
             ShareEvent::Loaded(state) => {
                 self.findings.opportunity(SHARE_STATE, 1);
-                if !self.shares.stored.get(&key).is_some_and(|states| states.contains(state)) {
+                if !self.shares.stored.get(&key).is_some_and(|all| all.iter().any(|one| one.state == *state)) {
                     self.findings.violation(SHARE_STATE, source, || {
                         vec![
                             format!(
@@ -250,8 +269,11 @@ impl WhiteBox {
         // A read for another member may be in flight for a while.
         let has_waited = answer.max_wait? > pace?.round * 4
             && answer.partitions.values().all(|part| part.is_awaited && part.acquired.is_empty());
-        let tenure = tenure.filter(|tenure| {
-            has_waited && tenure.is_loaded && tenure.changed < call.sent && !ctx.rules(key.partition).cleanup.is_tiered
+        let tenure = self.shares.tenures.get_mut(&(call.broker, key.clone())).filter(|tenure| {
+            part.is_awaited
+                && tenure.is_loaded
+                && tenure.changed < call.sent
+                && !ctx.rules(key.partition).cleanup.is_tiered
         })?;
         let end = bounds.map(|bounds| bounds.high_watermark).min()?;
         let end = if tenure.read_committed {
@@ -259,7 +281,20 @@ impl WhiteBox {
         } else {
             end
         };
-        judge(SHARE_PROGRESS, tenure.withheld(call.sent, end).map(|why| format!("it got nothing, but {why}")));
+        let withheld = tenure.withheld(call.sent, end);
+        if has_waited {
+            judge(SHARE_PROGRESS, withheld.map(|why| format!("it got nothing, but {why}")));
+            return Some(());
+        }
+
+        // Other partitions can fill a response, but not all responses.
+        let (why, (fetches, since)) = (withheld?, tenure.passed_over.unwrap_or((0, call.sent)));
+        let starves = fetches > TURNS * answer.partitions.len() && call.sent.0 > since.0 + STARVING;
+        tenure.passed_over = (!starves).then_some((fetches + 1, since));
+        judge(
+            SHARE_PROGRESS,
+            starves.then(|| format!("{fetches} fetches since {} got nothing of it, but {why}", seconds(since))),
+        );
         Some(())
     }
 
@@ -274,7 +309,7 @@ impl WhiteBox {
                 )
         };
         self.findings.opportunity(SHARE_ANSWERS, 1);
-        if !states.iter().rev().any(fits) {
+        if !states.iter().rev().any(|write| fits(&write.state)) {
             let what = format!(
                 "share group {} was described with start {start} and lag {lag} in {}",
                 key.group,

@@ -4,10 +4,11 @@ use super::WhiteBox;
 use crate::evidence::context::{LossKind, seconds};
 use crate::evidence::history::SimTime;
 use crate::registry::{EXPIRY_PROGRESS, NODE_STATE};
-use crate::steps::node_state::difference;
+use crate::steps::node_state::{difference, known_from};
+use crate::steps::restart::{StoredReplica, surprise};
 use crate::verdict::about;
-use broker_types::observation::ReplicaState;
-use broker_types::{NodeId, Offset};
+use broker_types::observation::{QuorumVote, ReplicaState};
+use broker_types::{LeaderEpoch, NodeId, Offset};
 
 impl WhiteBox {
     /// Compares the state of a replica with its log. `unsynced` is the first offset that a power loss could take from its disk.
@@ -39,6 +40,39 @@ impl WhiteBox {
             let what =
                 format!("{}: {} has {own} at {}", ctx.partition_name(partition), ctx.node_name(node), seconds(at));
             self.findings.find(NODE_STATE, ctx, None, Some(at), || about(ctx, partition, None, vec![what, right]));
+        }
+    }
+
+    /// Checks what a restart would find of a replica with this state.
+    pub fn replica_stored(&mut self, at: SimTime, node: NodeId, state: &ReplicaState, stored: &StoredReplica) {
+        let (ctx, partition) = (&self.ctx, state.partition);
+        let Some(lineage) = self.partitions.find(partition).map(|set| &set.lineage) else { return };
+        let Some(replica) = lineage.find(node).filter(|replica| !replica.past.bounds.latest().is_stopping) else {
+            return;
+        };
+        // A fault may have changed the files, or kept the node from writing them.
+        if self.calm.has_had_disk_fault(node) {
+            return;
+        }
+
+        let log = lineage.log(&replica.log);
+        self.findings.opportunity(NODE_STATE, 1);
+        if let Some(why) = surprise(ctx, log, known_from(log, replica.horizons), state, stored) {
+            let (name, node) = (ctx.partition_name(partition), ctx.node_name(node));
+            let what = format!("{name}: the files of {node} would mislead a restart at {}", seconds(at));
+            self.findings.find(NODE_STATE, ctx, None, Some(at), || about(ctx, partition, None, vec![what, why]));
+        }
+    }
+
+    /// A node counts its vote as durable, and a power loss would leave the `stored` one.
+    pub fn vote_stored(&mut self, at: SimTime, node: NodeId, vote: &QuorumVote, stored: Option<(LeaderEpoch, NodeId)>) {
+        self.findings.opportunity(NODE_STATE, 1);
+        if !stored
+            .is_some_and(|(epoch, candidate)| epoch > vote.epoch || (epoch, candidate) == (vote.epoch, vote.candidate))
+        {
+            let what = format!("{} voted in quorum epoch {} at {}", self.ctx.node_name(node), vote.epoch, seconds(at));
+            let why = "that vote was not synced to its file quorum-state".to_owned();
+            self.findings.find(NODE_STATE, &self.ctx, None, Some(at), || vec![what, why]);
         }
     }
 

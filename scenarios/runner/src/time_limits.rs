@@ -134,10 +134,12 @@ pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
     let expiry =
         (!scenario.actions().any(|action| action.word().starts_with("clock-") || action.word() == "alter-config"))
             .then_some(lives);
+    let rates = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
     let store_wait = values(scenario, "remote.fetch.max.wait.ms").fold(500, u64::max);
     (network.loss.ppm == 0 && network.bandwidth.is_none()).then_some(Pace {
         reads_store_at_once: values(scenario, "remote.log.manager.fetch.max.bytes.per.second").next().is_none(),
         store_wait: Duration::from_millis(store_wait),
+        has_throttles: rates.iter().any(|key| values(scenario, key).next().is_some()),
         round,
         replicates_at_once,
         has_slack,

@@ -380,6 +380,11 @@ impl HostDisk {
         tree.find(Path::new(folder)).map(|inode| tree.unsynced_files(inode)).unwrap_or_default()
     }
 
+    pub(crate) fn unsynced_cuts(&self, folder: &str) -> Vec<String> {
+        let tree = &mut lock(&self.state).tree;
+        tree.find(Path::new(folder)).map(|inode| tree.unsynced_cuts(inode)).unwrap_or_default()
+    }
+
     /// A snapshot of the files as a process on the host would read them.
     pub(crate) fn snapshot(&self) -> DiskSnapshot {
         let mut state = lock(&self.state);

@@ -266,6 +266,15 @@ impl Tree {
         unsynced.collect()
     }
 
+    pub(crate) fn unsynced_cuts(&self, folder: InodeId) -> Vec<String> {
+        let Some(Inode::Dir(dir)) = self.inodes.get(&folder) else { return Vec::new() };
+        let is_cut = |inode: &InodeId| match self.inodes.get(inode) {
+            Some(Inode::File(file)) => file.data.dirty.iter().any(|write| matches!(write.what, What::Length(_))),
+            _ => false,
+        };
+        dir.entries.iter().filter(|(_, inode)| is_cut(inode)).map(|(name, _)| name.clone()).collect()
+    }
+
     /// Frees the space of a file or a whole directory that has lost its name.
     fn unlink(&mut self, inode: InodeId) {
         self.removed += 1;

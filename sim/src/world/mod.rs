@@ -399,6 +399,12 @@ impl World {
         self.0.host(host).disk.unsynced_files(folder)
     }
 
+    /// The files of a folder whose length was set since their last sync.
+    #[must_use]
+    pub fn unsynced_cuts(&self, host: HostId, folder: &str) -> Vec<String> {
+        self.0.host(host).disk.unsynced_cuts(folder)
+    }
+
     /// Flips a bit of a file, on the disk and in the page cache. `bit` counts from the start of the file. Does nothing if the
     /// file has no such bit.
     pub fn flip_bit(&self, host: HostId, path: &str, bit: u64) {

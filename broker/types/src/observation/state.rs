@@ -23,4 +23,6 @@ pub struct ProducerEntry {
     pub last_offset: Option<Offset>,
     /// The first offset of its open transaction.
     pub transaction_start: Option<Offset>,
+    /// That of its last marker.
+    pub coordinator_epoch: Option<LeaderEpoch>,
 }

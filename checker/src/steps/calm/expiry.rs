@@ -25,9 +25,7 @@ impl Calm {
             }
             // Its predecessor may have deleted some without reporting it.
             Observation::CoordinatorLoaded(fact) => return self.idle.retain(|(kind, _), _| *kind != fact.kind),
-            Observation::HighWatermark(fact) if fact.partition == TopicIdPartition::METADATA => {
-                return self.find_overdue(source, out);
-            }
+            Observation::HighWatermark(_) => return self.find_overdue(source, out),
             _ => return,
         };
         if is_idle {

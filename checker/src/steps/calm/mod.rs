@@ -4,6 +4,7 @@
 
 mod errors;
 mod expiry;
+mod followers;
 mod refusals;
 mod turns;
 mod waits;
@@ -56,6 +57,7 @@ pub(crate) struct Calm {
     refusals: refusals::Refusals,
     traffic: waits::Traffic,
     waiting: turns::Waiting,
+    behind: followers::Behind,
 }
 
 #[derive(Clone, Debug)]
@@ -117,6 +119,10 @@ impl Calm {
 
     pub(crate) fn disk_failed(&mut self, node: NodeId) {
         self.bad_disks.insert(node);
+    }
+
+    pub(crate) fn has_had_disk_fault(&self, node: NodeId) -> bool {
+        self.bad_disks.contains(&node)
     }
 
     pub(crate) fn store_failed(&mut self, node: NodeId) {
@@ -211,6 +217,7 @@ impl Calm {
                 *highest = end.max(*highest);
                 return;
             }
+            Observation::Appended(fact) => return self.check_followers(source, out, fact),
             Observation::Expired(fact) => return self.expired.extend([(fact.partition, at)]),
             Observation::MemberChanged(fact) => return self.members.changed(fact),
             _ => return,
@@ -277,10 +284,8 @@ impl Calm {
                 };
                 (patience.lag, left.map(what))
             }
-            // The controller has written another record in peace.
-            Observation::HighWatermark(fact) if fact.partition == TopicIdPartition::METADATA => {
-                (patience.fencing, None)
-            }
+            // Another record was committed in peace.
+            Observation::HighWatermark(_) => (patience.fencing, None),
             _ => return,
         };
         if self.is_calm(ctx, source.at, aftermath) {

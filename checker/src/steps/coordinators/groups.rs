@@ -178,6 +178,14 @@ impl Group {
                 }
             }
         }
+
+        // The coordinator may not know the newest partitions of a topic, but it knows those before an assigned one.
+        let is_of_coordinator = !self.is_classic && !self.has_tasks && self.given_epoch != Some(self.epoch);
+        let mut before = targets.keys().map(|id| TopicIdPartition { partition: (id.partition - 1).max(0), ..*id });
+        if let Some(left) = before.find(|id| is_of_coordinator && !targets.contains_key(id)) {
+            let what = || format!("it is stable in epoch {}, but no member has {}", self.epoch, source.partition(left));
+            violation(source, out, STABLE_GROUP, group, what);
+        }
     }
 
     /// Offsets are committed by current members in their current epoch, or by other clients while the group is empty. In a

@@ -103,6 +103,16 @@ impl Registrations {
         self.all.get(&(partition, epoch))
     }
 
+    /// Those of one leader epoch, the latest first.
+    pub(crate) fn of_epoch(
+        &self,
+        partition: TopicIdPartition,
+        epoch: LeaderEpoch,
+    ) -> impl Iterator<Item = &Registration> {
+        let all = self.all.range((partition, PartitionEpoch(0))..=(partition, PartitionEpoch(i32::MAX)));
+        all.rev().map(|(_, one)| one).filter(move |one| one.leader_epoch == epoch)
+    }
+
     /// Whether the broker was registered as leader is checked at the end, when all registrations are known.
     pub(crate) fn became_leader(&mut self, source: Source<'_>, fact: &BecameLeader) {
         if self.takeovers.len() < REMEMBERED {

@@ -49,7 +49,7 @@ impl fmt::Display for Record {
 pub(crate) struct Tenure {
     /// Every offset.
     records: RangeMap<Offset, Record>,
-    delivery_limit: i16,
+    pub(crate) delivery_limit: i16,
     max_locks: i64,
     pub(crate) read_committed: bool,
     /// When `read_committed` was last changed.
@@ -57,6 +57,8 @@ pub(crate) struct Tenure {
     /// The time of the last event.
     pub(crate) changed: SimTime,
     pub(crate) is_loaded: bool,
+    /// The fetches since the last event that left its records aside, and when the first of them was sent.
+    pub(crate) passed_over: Option<(usize, SimTime)>,
     /// When each member's records were last stored or renewed. Kept across loads, like the next field.
     confirmed: BTreeMap<MemberId, RangeMap<Offset, SimTime>>,
     highest_start: Offset,
@@ -70,7 +72,7 @@ impl Tenure {
     }
 
     pub(crate) fn observe(&mut self, source: Source<'_>, out: &mut Findings, fact: &ShareChanged) {
-        self.changed = source.at;
+        (self.changed, self.passed_over) = (source.at, None);
         match &*fact.event {
             ShareEvent::Loaded(stored) => {
                 (self.records, self.is_loaded) = ([(Offset::ZERO..Offset(i64::MAX), Record::default())].into(), true);
@@ -196,6 +198,14 @@ impl Tenure {
         (recent, is_whole)
     }
 
+    /// Those of `offsets` that are settled once their acknowledgement is stored.
+    pub(crate) fn being_settled(&self, offsets: &Range<Offset>) -> impl Iterator<Item = Range<Offset>> {
+        let settles =
+            |record: &Record| record.lock.as_ref().and_then(|lock| lock.storing).is_some_and(Delivery::is_settled);
+        let parts = self.records.overlapping(offsets).filter(move |(_, record)| settles(record));
+        parts.map(|(within, _)| within.start.max(offsets.start)..within.end.min(offsets.end))
+    }
+
     /// What a fetch that was sent at that time should have got, if the log was readable below `end`.
     pub(crate) fn withheld(&self, sent: SimTime, end: Offset) -> Option<String> {
         let start = self.start();
@@ -208,6 +218,6 @@ impl Tenure {
     }
 }
 
-fn evidence(source: Source<'_>, fact: &ShareChanged, why: String) -> Vec<String> {
+pub(crate) fn evidence(source: Source<'_>, fact: &ShareChanged, why: String) -> Vec<String> {
     vec![format!("{} at {}, {}: {fact}", source.name(), source.time(), source.partition(fact.partition)), why]
 }

@@ -50,10 +50,16 @@ fn produces(code: ErrorCode) -> Event {
     Gets(1, reply(code, SimTime(u64::MAX)))
 }
 
-fn state() -> ReplicaState {
+pub(super) fn state() -> ReplicaState {
     let (recovery_point, epochs) = (Offset(1), vec![(LeaderEpoch(0), Offset(0))]);
     let (last_sequence, last_offset) = (Some(0), Some(Offset(0)));
-    let entry = ProducerEntry { epoch: ProducerEpoch(0), last_sequence, last_offset, transaction_start: None };
+    let entry = ProducerEntry {
+        epoch: ProducerEpoch(0),
+        last_sequence,
+        last_offset,
+        transaction_start: None,
+        coordinator_epoch: None,
+    };
     let producers = vec![(ProducerId(7), entry)];
     ReplicaState { partition: data(), log_ends: [Offset(1); 2], recovery_point, epochs, producers }
 }
@@ -81,6 +87,7 @@ fn watch(story: &[Event]) -> WhiteBox {
         reads_store_at_once: true,
         store_wait: Duration::from_millis(500),
         has_slack: true,
+        has_throttles: false,
         expiry: Some([Duration::from_secs(2); 3]),
     });
     observe(Context { pace, ..ctx() }, story)
@@ -119,6 +126,7 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
             last_sequence: None,
             last_offset: Some(Offset(1)),
             transaction_start: None,
+            coordinator_epoch: None,
         };
         let mut state = ReplicaState { log_ends: [Offset(2); 2], ..state() };
         state.producers.push((ProducerId(50), entry));

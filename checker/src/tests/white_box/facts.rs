@@ -21,6 +21,8 @@ pub(super) enum Event {
     Drained,
     /// Broker 2 has this state, and has not synced this offset.
     Has(broker_types::observation::ReplicaState, Option<Offset>),
+    /// The files of broker 2, in the state of the calm story.
+    Stores(Box<crate::StoredReplica>),
     /// Broker 2 cleans two records of one key in partition 1, and keeps the one at this offset.
     Keeps(i64),
     Lost(i32, LossKind),

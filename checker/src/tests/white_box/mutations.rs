@@ -284,6 +284,9 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
         replace(story, &member("a", 2, [&[0], &[], &[0]]), &[member("a", 1, [&[0], &[], &[0]])]);
         replace(story, &committed("billing", Some("a"), 2), &[]);
     }),
+    ("stable-group", "a partition is in no target", |story| {
+        replace(story, &member("a", 2, [&[0], &[], &[0]]), &[member("a", 2, [&[], &[], &[]])]);
+    }),
     ("stable-group", "a partition is in the targets of two members", |story| {
         replace(story, &member("b", 2, [&[1], &[], &[1]]), &[member("b", 2, [&[1, 0], &[], &[1, 0]])]);
     }),

@@ -19,7 +19,13 @@ fn key() -> ShareKey {
 pub(super) fn drain(judge: &mut WhiteBox) {
     judge.share_group_configured(
         key().group,
-        ShareDuty { starts_at_beginning: true, read_committed: false, delivery_limit: 5, quota: None },
+        ShareDuty {
+            starts_at_beginning: true,
+            read_committed: false,
+            delivery_limit: 5,
+            quota: None,
+            lock: Duration::from_secs(2),
+        },
     );
     judge.share_drained(&key());
 }
@@ -91,28 +97,39 @@ fn gets_nothing() -> Event {
     answer(500, SharedPart { is_awaited: true, ..SharedPart::default() })
 }
 
+/// The coordinator writes this start offset.
+fn stores(start: i64) -> Event {
+    let facts = [CoordinatorFact::Share { key: key(), state: Some(state(start).into()), writer: None }].into();
+    let (kind, base) = (CoordinatorKind::Share, Offset(start));
+    Says(3, 0, CoordinatorWrote { kind, partition: 6, leader_epoch: LeaderEpoch(0), base, last: base, facts }.into())
+}
+
+/// A response with the records of another partition.
+fn gets_others() -> Event {
+    let Gets(ms, Received::Share(mut call)) = gets_nothing() else { unreachable!() };
+    call.partitions.insert(partition(1), SharedPart { acquired: vec![(FIRST, 1)], ..SharedPart::default() });
+    Gets(ms, Received::Share(call))
+}
+
+fn passed_over(times: usize) -> Vec<Event> {
+    loaded_and(&Vec::from_iter((0..times).flat_map(|_| [Waits(1), gets_others()])))
+}
+
+#[test]
+fn a_partition_may_wait_for_its_turn() {
+    assert!(!fired(&calm::judge(&[calm::story(), passed_over(7)].concat())).contains(&"share-progress"));
+}
+
+fn unlocks(why: Unlock) -> Vec<Event> {
+    loaded_and(&[leader(ShareEvent::Unlocked { offsets: FIRST, why, to: Delivery::Archived })])
+}
+
 fn loaded_and(more: &[Event]) -> Vec<Event> {
-    let (kind, facts) = (
-        CoordinatorKind::Share,
-        [CoordinatorFact::Share { key: key(), state: Some(state(0).into()), writer: None }].into(),
-    );
     let copy = |node| [Says(node, 0, loaded(0)), Says(node, 0, appended(data(), 0, 0, 20, ReplicaRole::Follower))];
     let start = [
         Says(2, 0, watermark(data(), 0, 1, 1, ReplicaRole::Leader)),
-        Says(3, 0, coordinates(kind, 6)),
-        Says(
-            3,
-            0,
-            CoordinatorWrote {
-                kind,
-                partition: 6,
-                leader_epoch: LeaderEpoch(0),
-                base: Offset(0),
-                last: Offset(0),
-                facts,
-            }
-            .into(),
-        ),
+        Says(3, 0, coordinates(CoordinatorKind::Share, 6)),
+        stores(0),
         leader(ShareEvent::Loaded(state(0))),
         leader(ShareEvent::Configured { delivery_limit: 5, max_locks: 100, read_committed: false }),
     ];
@@ -125,6 +142,7 @@ pub(super) fn legal() -> Vec<Event> {
         acquires("a", 1),
         gets(FIRST),
         accepts("a"),
+        stores(1),
         stored,
         is_confirmed(),
         Waits(1),
@@ -159,6 +177,20 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     }),
     ("share-progress", "a lock never ends", |story| {
         story.extend(loaded_and(&[acquires("b", 1), Waits(4), gets_nothing()]));
+    }),
+    ("share-progress", "a partition never gets its turn", |story| story.extend(passed_over(12))),
+    ("node-state", "a leader takes a failed write for a stored one", |story| {
+        story.extend(loaded_and(&[
+            acquires("a", 1),
+            accepts("a"),
+            leader(ShareEvent::Written { offsets: FIRST, is_stored: true }),
+        ]));
+    }),
+    ("node-state", "a leader takes a plain record for an aborted one", |story| story.extend(unlocks(Unlock::Aborted))),
+    ("node-state", "a leader takes a record for a deleted one", |story| story.extend(unlocks(Unlock::Removed))),
+    ("node-state", "a leader has another delivery limit than the group", |story| {
+        let wrong = leader(ShareEvent::Configured { delivery_limit: 2, max_locks: 100, read_committed: false });
+        story.extend(loaded_and(&[Drained, wrong, acquires("a", 1)]));
     }),
     ("share-settled", "an accepted record comes again", |story| story.extend(legal().into_iter().chain([gets(FIRST)]))),
     ("share-skipped", "a record is never delivered", |story| story.extend(loaded_and(&[Drained]))),

@@ -1,10 +1,10 @@
 //! Broker 2 copies offsets 0 and 1 to the object store, and takes them off its disk.
 
 use super::*;
-use crate::{RemovalRules, StoredCopy};
+use crate::{RemovalRules, StoredBatch, StoredCopy, StoredSegment};
 use Step::{Deletes, Finishes, LosesStore, Offloads, Settles, Starts};
 use broker_types::Uuid;
-use broker_types::observation::{LogStart, Offloaded, RemoteSegmentChanged, RemoteState, SegmentsDeleted};
+use broker_types::observation::{Expired, LogStart, Offloaded, RemoteSegmentChanged, RemoteState, SegmentsDeleted};
 
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum Step {
@@ -15,6 +15,8 @@ pub(super) enum Step {
     LosesStore,
     /// Up to this offset.
     Offloads(i64),
+    /// Tiering is off, and the log gives up the records below this offset. Each record still has a file.
+    Untiers(i64),
     /// The cluster has had its time. The topic is deleted, or not.
     Settles(bool),
 }
@@ -31,6 +33,12 @@ impl Step {
                 let fact = Offloaded { partition, until: Offset(until), decided: Default::default() };
                 judge.offloaded(at, by, &fact, rules, &[]);
                 return judge.observe(at, by, 0, &fact.into());
+            }
+            Step::Untiers(until) => {
+                let batch = |base| StoredBatch { base, last: base, ..StoredBatch::default() };
+                let segments = [0, 1, 2].map(Offset).map(|base| StoredSegment { base, batches: vec![batch(base)] });
+                let fact = Expired { partition, until: Offset(until), decided: Default::default() };
+                return judge.expired(at, by, &fact, rules, &segments);
             }
             Settles(is_deleted) => {
                 let backlog = if is_deleted {
@@ -90,6 +98,15 @@ fn retention_goes_on_with_the_first_segment_on_the_disk() {
     let is_refused = |from| {
         let fact = SegmentsDeleted { partition: data(), from: Offset(from), until: Offset(4), active: Offset(4) };
         fired(&judge(&[story(), legal(), vec![Says(2, 0, fact.into())]].concat())).contains(&"deleted-segments")
+    };
+    assert_eq!([2, 3].map(is_refused), [false, true]);
+}
+
+#[test]
+fn without_tiering_a_log_starts_after_its_offloaded_records_also_while_their_files_remain() {
+    let is_refused = |until| {
+        let events = [story(), legal(), vec![Event::Tiers(Step::Untiers(until))]].concat();
+        fired(&judge(&events)).contains(&"deleted-segments")
     };
     assert_eq!([2, 3].map(is_refused), [false, true]);
 }

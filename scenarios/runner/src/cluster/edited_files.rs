@@ -40,6 +40,8 @@ pub(super) struct EditedFiles {
     /// At most one for each node, until it has read the file.
     open: BTreeMap<NodeId, Edit>,
     foreign: BTreeSet<(NodeId, String)>,
+    /// Those that are not to blame for all that their files say.
+    pub(super) nodes: BTreeSet<NodeId>,
     /// What the operator has left in each file.
     written: BTreeMap<(NodeId, String), Bytes>,
 }
@@ -205,6 +207,7 @@ impl Cluster {
                     judge.folder_lost(node, folder);
                 }
             }
+            inner.edited.nodes.insert(node);
             inner.edited.open.insert(node, Edit { log, originals, proven_end: proven_end.filter(|_| is_needed) });
         });
     }

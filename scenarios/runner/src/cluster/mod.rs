@@ -23,6 +23,7 @@ pub mod probes;
 mod removals;
 mod replica_files;
 pub(crate) mod requests;
+mod restarts;
 mod retries;
 mod scan;
 pub(crate) mod security;
@@ -102,6 +103,8 @@ struct Inner {
     node_settings: BTreeMap<NodeId, NodeSettings>,
     /// The logs that the current process of each node has opened.
     opened: BTreeSet<(NodeId, TopicIdPartition)>,
+    /// Those that were recovered or truncated since the judge last saw their files, and whether recovery came last.
+    rewritten: BTreeMap<(NodeId, TopicIdPartition), bool>,
     /// Batches that were sent to the name of a replaced topic, with the topic that got them, until the recorder has them.
     writes_by_name: Vec<(broker_types::TopicId, bytes::Bytes)>,
     /// Nodes whose next process cannot prove a clean shutdown of their last registration.
@@ -154,6 +157,7 @@ impl Shared {
                 edited: edited_files::EditedFiles::default(),
                 node_settings: BTreeMap::new(),
                 opened: BTreeSet::new(),
+                rewritten: BTreeMap::new(),
                 writes_by_name: Vec::new(),
                 unclean: BTreeSet::new(),
                 wiped: BTreeMap::new(),
@@ -646,7 +650,8 @@ fn add_outside_listener(properties: &mut BTreeMap<String, String>, node: NodeId,
 /// The error of the first node that would not start with its whole configuration.
 pub fn refused_by_nodes(scenario: &Scenario) -> Option<broker_node::ConfigError> {
     let error_of = |node| Config::from_properties(&properties(scenario, node)).err();
-    scenario.cluster.node_ids().find_map(error_of)
+    // The nodes of one role differ only in their ids and addresses.
+    scenario.cluster.broker_ids().take(1).chain(scenario.cluster.controller_ids().take(1)).find_map(error_of)
 }
 
 /// `bootstrap.servers` of a scenario.
@@ -679,6 +684,9 @@ impl WorldObserver {
         };
         match *fact {
             Observation::Expired(_) | Observation::Cleaned(_) if self.is_derived => {}
+            Observation::QuorumVote(ref vote) if !self.is_derived => {
+                judge.vote_stored(at, node, vote, restarts::vote(&self.world, self.host));
+            }
             Observation::Expired(ref fact) => {
                 let folder = inner.view.folder(node, fact.partition);
                 match removals::segments(&logs(&folder, ".log"), &folder) {
@@ -774,6 +782,10 @@ impl Observer for WorldObserver {
             if let Observation::LogLoaded(log) = &fact {
                 inner.opened.insert((self.node, log.partition));
             }
+            if matches!(fact, Observation::LogLoaded(_) | Observation::Truncated(_)) {
+                let is_recovered = matches!(fact, Observation::LogLoaded(_));
+                inner.rewritten.extend(fact.partition().map(|partition| ((self.node, partition), is_recovered)));
+            }
             if let Some(judge) = &mut inner.judge {
                 if let Observation::HighWatermark(HighWatermark { partition, role: ReplicaRole::Leader, .. }) = fact
                     && partition == TopicIdPartition::METADATA
@@ -810,6 +822,13 @@ impl Observer for WorldObserver {
         let (at, has_synced) = (crate::recorder::moment(self.world.now()), state.recovery_point > Offset::ZERO);
         let unsynced = has_synced.then(|| replica_files::first_unsynced(&self.world, self.host, &folder)).flatten();
         self.shared.judge(|judge| judge.replica_state(at, self.node, state, unsynced));
+
+        let rewritten = self.shared.with(|inner| inner.rewritten.remove(&(self.node, state.partition)));
+        if state.log_ends[0] > Offset::ZERO && !self.shared.with(|inner| inner.edited.nodes.contains(&self.node)) {
+            let mut stored = restarts::replica(&self.world, (self.node, self.host), &folder, rewritten.is_some());
+            (stored.unsynced, stored.is_recovered) = (unsynced, rewritten == Some(true));
+            self.shared.judge(|judge| judge.replica_stored(at, self.node, state, &stored));
+        }
     }
 
     /// Every node replays the metadata log, and restarted ones replay all of it. Only the first report of each batch is passed on,

@@ -39,7 +39,13 @@ fn state(partition: TopicIdPartition, mut bytes: &[u8]) -> Option<ReplicaState> 
         let (last_sequence, last_offset) = row.last.map(|last| (last.sequence, last.offset)).unzip();
         (
             row.id,
-            ProducerEntry { epoch: row.epoch, last_sequence, last_offset, transaction_start: row.transaction_start },
+            ProducerEntry {
+                epoch: row.epoch,
+                last_sequence,
+                last_offset,
+                transaction_start: row.transaction_start,
+                coordinator_epoch: None,
+            },
         )
     });
     Some(ReplicaState { partition, log_ends: [end; 2], recovery_point: end, epochs, producers: producers.collect() })

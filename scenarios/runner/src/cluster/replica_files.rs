@@ -84,11 +84,15 @@ pub(super) fn read_replica(disk: &DiskSnapshot, folder: &str, node: NodeId, high
     }
 }
 
-/// The entry of a replica in the log cleaner's checkpoint. Its lines are `topic partition offset`.
 fn cleaned(disk: &DiskSnapshot, folder: &str) -> Option<Offset> {
+    checkpoint_entry(&|path| disk.read(path), folder, "cleaner-offset-checkpoint")
+}
+
+/// The entry of a replica in a checkpoint of its log directory. The lines are `topic partition offset`.
+pub(super) fn checkpoint_entry(read: &dyn Fn(&str) -> Option<Bytes>, folder: &str, file: &str) -> Option<Offset> {
     let (directory, name) = folder.trim_end_matches('/').rsplit_once('/')?;
     let (topic, partition) = name.rsplit_once('-')?;
-    let text = disk.read(&format!("{directory}/cleaner-offset-checkpoint"))?;
+    let text = read(&format!("{directory}/{file}"))?;
     let prefix = format!("{topic} {partition} ");
     str::from_utf8(&text).ok()?.lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok()).map(Offset)
 }
@@ -201,7 +205,7 @@ fn producer(mut entry: &[u8]) -> ProducerRow {
 }
 
 /// The lines `epoch offset` of a leader epoch checkpoint, which follow its version and their number; or an invalid line.
-fn epoch_starts(text: &[u8]) -> Result<Vec<(LeaderEpoch, Offset)>, String> {
+pub(super) fn epoch_starts(text: &[u8]) -> Result<Vec<(LeaderEpoch, Offset)>, String> {
     let text = String::from_utf8_lossy(text);
     let entries = text.lines().skip(2).map(|line| {
         let mut words = line.split(' ').map(str::parse::<i64>);

@@ -18,6 +18,7 @@ const POLL: Duration = Duration::from_millis(500);
 pub(super) async fn configure(scenario: &Scenario, scene: &Scene, client: &Client) -> Result<(), ClientError> {
     for share in scenario.share_groups() {
         let duty = ShareDuty {
+            lock: Duration::from_millis(share.lock.0.as_millis() as u64),
             starts_at_beginning: share.auto_offset_reset == AutoOffsetReset::Earliest,
             read_committed: share.isolation == Isolation::ReadCommitted,
             delivery_limit: millis(scenario, "group.share.delivery.count.limit", 5).try_into().unwrap_or(i16::MAX),

@@ -245,7 +245,16 @@ impl Hosted {
         let producers = log.producers().rows().map(|row| {
             let (last_sequence, last_offset, transaction_start) =
                 (row.last_sequence, row.last_offset, row.transaction_start);
-            (row.id, ProducerEntry { epoch: row.epoch, last_sequence, last_offset, transaction_start })
+            (
+                row.id,
+                ProducerEntry {
+                    epoch: row.epoch,
+                    last_sequence,
+                    last_offset,
+                    transaction_start,
+                    coordinator_epoch: row.coordinator_epoch,
+                },
+            )
         });
         node.observer.replica_state(&ReplicaState {
             partition,
