@@ -71,6 +71,7 @@ pub struct CampaignReport {
     pub planned: Option<u64>,
     /// The selected scenarios that had no run.
     pub without_run: Vec<String>,
+    pub reach: crate::reach::Reach,
 }
 
 impl CampaignReport {
@@ -279,6 +280,7 @@ fn swarm_text(report: &CampaignReport) -> String {
 
     let (all, idle) = (report.faults.len(), report.faults_without_effect().len());
     let _ = writeln!(text, "{} of {all} kinds of fault took effect; the page and JSON have the counts.", all - idle);
+    text.extend(report.reach.sentence().map(|line| line + "\n"));
     text
 }
 

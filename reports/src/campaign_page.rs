@@ -59,6 +59,7 @@ pub(crate) fn page(title: &str, verdict: &str, parts: Option<Markup>, report: &C
             ("account", &crate::campaign::accounts::section(report)),
             ("open", &if report.scenarios.len() <= OPEN_SCENARIOS { " open" } else { "" }),
             ("title", &title),
+            ("reach", &crate::reach::section(&report.reach).unwrap_or_default()),
             ("result", &crate::campaign::result(report)),
             ("remarks", &html! { (paragraphs("inconclusive", &report.gaps)) (paragraphs("note", &report.remarks)) }),
             ("failures", &failures(report)),

@@ -31,6 +31,7 @@ mod not_judged;
 mod observations;
 mod outages;
 mod printable;
+pub mod reach;
 mod recorded_run;
 mod run_report;
 pub mod scenery;

@@ -30,6 +30,9 @@ pub struct RunReport {
     pub simulated_ms: u64,
     /// How often each mark was reached.
     pub marks: BTreeMap<String, u64>,
+    /// What it has reached, for a campaign. The folder of a run does not store them.
+    #[serde(skip)]
+    pub signals: crate::reach::Signals,
     pub timeline: Timeline,
     /// Checks in order of their names.
     pub checks: Vec<CheckLine>,

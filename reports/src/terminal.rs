@@ -443,6 +443,7 @@ mod tests {
 
     fn passed() -> RunReport {
         RunReport {
+            signals: Default::default(),
             scenario: "leader-crash".to_owned(),
             question: "Is an acknowledged write safe when its leader loses power?".to_owned(),
             answer: "Yes".to_owned(),

@@ -89,6 +89,12 @@ impl Accounts {
         self.kinds.iter().filter(|(_, spread)| spread.worst() > 0).map(|(kind, spread)| (*kind, spread))
     }
 
+    /// Whether run `k` is the worst one of any kind.
+    #[must_use]
+    pub fn names_run(&self, k: u64) -> bool {
+        self.kinds.values().any(|spread| spread.sample.k == k)
+    }
+
     /// The run with the most of the worst kind.
     #[must_use]
     pub fn worst_run(&self) -> Option<&Sample> {

@@ -159,6 +159,7 @@ fn report(topic: &str) -> RunReport {
         ..Timeline::default()
     };
     RunReport {
+        signals: Default::default(),
         scenario: "small".to_owned(),
         question: "Is a record safe with acks=1?".to_owned(),
         answer: String::new(),

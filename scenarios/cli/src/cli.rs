@@ -452,6 +452,10 @@ pub struct ExploreArgs {
     /// Draws a new scenario for each seed: cluster, settings, topics, workloads and faults.
     #[arg(long, conflicts_with = "scenarios", env = "TRIAL_SWARM")]
     pub swarm: bool,
+    /// Keeps the draws that reach something rare in this folder, and lets every other run start from one. With --kafka, it only runs
+    /// what the folder has, the rarest first.
+    #[arg(long, value_name = "DIR", requires = "swarm", conflicts_with = "scenarios")]
+    pub(crate) corpus: Option<PathBuf>,
     /// Writes each result to this folder as soon as its run ends, for `trial merge`. The same command continues a shard that
     /// was ended early. The page and the failed runs go there too, instead of target/trial/.
     #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
@@ -515,6 +519,9 @@ pub struct MergeArgs {
     /// Folders that `explore --out` or `hunt --shard` wrote, or files of shards, in any order.
     #[arg(required = true, value_name = "DIR")]
     pub dirs: Vec<PathBuf>,
+    /// Also adds the corpora in those folders to the one in this folder.
+    #[arg(long, value_name = "DIR")]
+    pub(crate) corpus: Option<PathBuf>,
     /// The folder for the page and the failed runs. Default: target/trial/.
     #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
     pub out: Option<PathBuf>,
@@ -533,6 +540,9 @@ pub struct VerifyArgs {
     /// The number of the campaign. Different campaigns use different seeds.
     #[arg(long, value_parser = parse_seed, default_value = "0", env = "TRIAL_CAMPAIGN")]
     pub campaign: u64,
+    /// The folder in which the swarm keeps what it has learned, as for `explore`. By default, it learns only for this call.
+    #[arg(long, value_name = "DIR")]
+    pub(crate) corpus: Option<PathBuf>,
     /// The folder for verify.html and the failed runs. Default: target/trial/.
     #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
     pub out: Option<PathBuf>,

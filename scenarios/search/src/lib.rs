@@ -4,6 +4,7 @@
 #[macro_use]
 extern crate scenarios_program;
 
+pub mod corpus;
 mod delays;
 mod disks;
 pub mod explore;

@@ -66,3 +66,11 @@ def test_the_assertions_of_an_sdk_are_judged(folder, language):
     code, found, _ = trial(folder, "explore", "calm.toml", "--seeds", 1, "--no-shrink", "--feed", "in", *command)
     assert code == 10 and [failure["check"] for failure in found["failures"]] == ["assertions: a total is small"]
     assert found["assertions_never_held"] == ["a total is large"]
+
+
+def test_a_hunt_keeps_the_faults_of_its_runs_and_counts_what_the_application_has_reached(folder):
+    command = ["--feed", "in", "--records", 200, *TOTALS[2:], "counts"]
+    for campaign, seeds in (1, 1), (2, 3):
+        code, found, _ = trial(folder, "hunt", "--simulated", "--corpus", "kept", "--campaign", campaign, "--seeds", seeds, *command)
+        assert code == 0 and list(folder.glob("kept/kept-*.toml")), found["failures"]
+    assert [one["signals"] for one in found["reach"]["features"] if one["feature"] == "application"] == [2], "both assertions have held"

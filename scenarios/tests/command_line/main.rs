@@ -3,6 +3,7 @@
 mod account;
 mod apache;
 mod clients;
+mod corpus;
 mod crash_points;
 mod cures;
 mod explain;

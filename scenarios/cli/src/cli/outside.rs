@@ -109,6 +109,9 @@ pub struct HuntArgs {
     pub(crate) simulated: bool,
     #[command(flatten)]
     pub(crate) programs: ProgramArgs,
+    /// Keeps the faults that reach something rare, such as a `sometimes` of the application, in this folder, and varies them.
+    #[arg(long, value_name = "DIR", requires = "simulated")]
+    pub(crate) corpus: Option<PathBuf>,
     /// Ends and reports a simulated run with faults that makes no progress for this much real time.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_limit, requires = "simulated")]
     pub(crate) hang_after: Duration,

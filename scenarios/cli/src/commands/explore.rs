@@ -10,7 +10,7 @@ pub(super) use choose::{runnable, select};
 
 use super::selection::selected_bug;
 use super::signals::signals;
-use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, USAGE};
+use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, USAGE, corpus};
 use crate::cli::{Common, ExploreArgs};
 use execute::{Execution, signal_code};
 use keep::Keeper;
@@ -18,6 +18,7 @@ use reports::text::counted;
 use scenarios_apache::{MAX_NODES, NODE_BYTES};
 use scenarios_application::outside::guests::Application;
 use scenarios_file::Scenario;
+use scenarios_search::corpus::Search;
 use scenarios_search::explore::shard::{Header, Writer};
 use scenarios_search::explore::{Executor, Plan, Record, Repeated, Scenarios, Source, Summary, crash_points};
 use std::path::Path;
@@ -32,10 +33,21 @@ const SWARM_RUNS: u64 = 300;
 
 pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, ExitCode> {
     let application = super::guests::optional(&args.guests)?.map(Arc::new);
-    let plan = Arc::new(plan(args, application.as_deref(), common)?);
-    let source = Arc::new(Scenarios { plan: plan.clone(), clients: application.clone().into(), own_seeds: false });
+    let mut plan = plan(args, application.as_deref(), common)?;
+    let search = args.corpus.as_deref().map(|dir| corpus::search(&plan, Some(dir), args.out.as_deref())).transpose()?;
+    if (args.seeds, args.time) == (None, None) {
+        plan.runs = search.as_deref().and_then(Search::round).or(plan.runs);
+    }
+    let plan = Arc::new(plan);
+    let source: Arc<dyn Source> = match &search {
+        Some(search) => search.clone(),
+        None => Arc::new(Scenarios { plan: plan.clone(), clients: application.clone().into(), own_seeds: false }),
+    };
+
     let received = signals();
-    let (summary, ended_early) = run(&source, application.as_ref(), args, &received, common)?;
+    let (summary, ended_early) =
+        run((&plan, &source, search.as_deref()), application.as_ref(), args, &received, common)?;
+
     let dir = publish::folder(args.out.as_deref(), common);
     let keeper = dir.map(|dir| Keeper {
         dir,
@@ -49,6 +61,8 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, E
         keeper.as_ref().map(|keeper| keeper.keep(&summary, |witness| source.spec(witness.k))).unwrap_or_default();
     let mut report = summary.report_of(&plan.identity(), &folders, ended_early.is_some());
     keeper.iter().for_each(|keeper| keeper.keep_worst(&mut report, &*source));
+    let unsaved = corpus::report(search.map_or(Ok(None), |search| search.finish()), &mut report);
+
     publish::print(&report, &summary.json_of(&plan.identity(), &folders, ended_early.is_some()), common.format);
     if let Some(dir) = dir {
         // Shards can share the folder of `--out`.
@@ -59,7 +73,7 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, E
         publish::save_page(dir, &title, &reports::campaign_page(&publish::title(&plan.identity()), &report), common);
     }
     Ok(ExitCode::from(ended_early.unwrap_or(match summary.exit_code() {
-        0 if !report.gaps.is_empty() => INCONCLUSIVE,
+        0 if !report.gaps.is_empty() => unsaved.unwrap_or(INCONCLUSIVE),
         code => code,
     })))
 }
@@ -121,26 +135,34 @@ fn aim_at_crash_points(plan: &mut Plan, args: &ExploreArgs, has_command: bool, c
 
 /// Runs the campaign and writes the file of its shard. Also returns an exit code if it ended early.
 fn run(
-    source: &Arc<Scenarios>,
+    (plan, source, search): (&Arc<Plan>, &Arc<dyn Source>, Option<&Search>),
     application: Option<&Arc<Application>>,
     args: &ExploreArgs,
     received: &AtomicUsize,
     common: &Common,
 ) -> Result<(Summary, Option<u8>), ExitCode> {
-    let (plan, dir) = (&source.plan, publish::folder(args.out.as_deref(), common).map(Path::to_owned));
+    let dir = publish::folder(args.out.as_deref(), common).map(Path::to_owned);
     let gate = super::gate::read(&args.gate, &args.settings.broker)?;
     let executor = Executor::new(source.clone(), Repeated::Some, args.failures.hang_after, dir).with_gate(gate.clone());
     let (mut summary, mut execution) = (Summary::default(), Execution::new(plan, executor));
+    execution.out.clone_from(&args.out);
     if args.fail_fast {
         execution.has_enough = |summary| summary.open_failures().next().is_some();
     }
 
-    let arguments = application.map(|application| application.arguments()).unwrap_or_default() + &gate.identity();
+    let arguments = application.map(|application| application.arguments()).unwrap_or_default()
+        + &gate.identity()
+        + search.map_or("", |_| " --corpus");
     let path = args.out.as_ref().map(|dir| Writer::path(dir, &plan.identity())).unwrap_or_default();
     let in_file = |error| std::io::Error::other(format!("{}: {error}", path.display()));
-    let earlier = |record: Record| {
+    let earlier = |mut record: Record| {
         if execution.finished.insert(record.k) {
+            // The folder may have moved, or only the file of the shard may have been kept.
+            let out = corpus::variants_folder(args.out.as_deref());
+            record.move_file(out);
             summary.add(&record);
+            record.save_file(&summary, out).unwrap_or_else(|error| eprintln!("trial: {error}"));
+            search.iter().for_each(|search| search.continue_after(&record));
         }
     };
     let mut writer =

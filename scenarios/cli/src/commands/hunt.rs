@@ -7,12 +7,13 @@ use super::explore::{jobs_for, publish};
 use super::selection::selected_bug;
 use super::settings::Settings;
 use super::signals::signals;
-use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, guests, progress, recorded};
+use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, corpus, guests, progress, recorded};
 use crate::cli::{Common, HuntArgs, Progress};
 use broker_types::lean::LeanCollect;
 use scenarios_application::serve::{Command, Destination, Service};
 use scenarios_file::Scenario;
 use scenarios_runner::bench::real_time;
+use scenarios_search::corpus::{Corpus, Guide};
 use scenarios_search::explore::shard::{Header, Writer};
 use scenarios_search::explore::{Executor, Identity, Named, Plan, Record, Repeated, Summary, seed_of};
 use scenarios_search::hunt::{Attempt, Draws, Hunter};
@@ -26,11 +27,18 @@ use std::time::Duration;
 const RUN_TIME: Duration = Duration::from_secs(120);
 
 pub(super) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCode> {
-    let hunter = hunter(args, common)?;
+    let mut hunter = hunter(args, common)?;
     let plan = Arc::new(plan(&hunter, args));
     if plan.own_runs() == Some(0) {
         eprintln!("trial: nothing to run: this shard has no runs");
         return Err(ExitCode::from(NOTHING_SELECTED));
+    }
+
+    if let Some(dir) = &args.corpus {
+        corpus::create(dir)?;
+        let kept = Corpus::open(Some(dir), &hunter.purpose()).map_err(corpus::invalid)?.without_written();
+        kept.warnings.iter().for_each(|warning| eprintln!("note: {warning}"));
+        hunter.guide = Some(Guide::new(kept, &plan).into());
     }
 
     let identity = Identity { is_hunt: true, ..plan.identity() };
@@ -81,6 +89,7 @@ fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
             && !args.no_kills,
         signal,
         deadline: Duration::MAX,
+        guide: None,
         may_delay_threads: !given.settings.broker.tuning.no_agent,
     })
 }
@@ -167,14 +176,15 @@ fn finish(hunter: &Hunter, plan: &Identity, summary: &Summary, common: &Common) 
     let folders = folders.map(|(signature, folder)| (signature.clone(), folder.display().to_string())).lean_collect();
 
     let signal = signal_code(&hunter.signal);
-    let report = summary.report_of(plan, &folders, signal.is_some());
+    let mut report = summary.report_of(plan, &folders, signal.is_some());
+    let unsaved = corpus::report(hunter.guide.as_deref().map(Guide::finish).transpose(), &mut report);
     publish::print(&report, &summary.json_of(plan, &folders, signal.is_some()), common.format);
     // Shards can share their folder.
     let title = if let (shard, of @ 2..) = plan.shard { format!("shard {shard} of {of}") } else { "hunt".to_owned() };
     publish::save_page(&hunter.dir, &title, &reports::campaign_page("hunt", &report), common);
 
     ExitCode::from(match summary.exit_code() {
-        0 | NOTHING_SELECTED if !report.gaps.is_empty() => signal.unwrap_or(INCONCLUSIVE),
+        0 | NOTHING_SELECTED if !report.gaps.is_empty() => signal.or(unsaved).unwrap_or(INCONCLUSIVE),
         code => code,
     })
 }

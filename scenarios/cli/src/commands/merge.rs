@@ -35,7 +35,12 @@ fn rank(record: &Record, hash: u64) -> Rank {
 }
 
 pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitCode> {
-    let files = files(&args.dirs)?;
+    let corpora = args.corpus.as_deref().map(|dir| super::corpus::merge(&args.dirs, dir, common.quiet)).transpose()?;
+    let files = files(&args.dirs, &corpora.unwrap_or_default())?;
+    if files.is_empty() {
+        return Ok(ExitCode::SUCCESS);
+    }
+
     let plan = common_plan(&files)?;
     let (mut copies, mut finished, mut reductions) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     for file in &files {
@@ -47,7 +52,7 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
         // Another machine, or real time, gives an application another run.
         copies.values_mut().for_each(|copies| copies.traces.clear());
     }
-    let mut summary = add_up(&files, copies)?;
+    let mut summary = add_up(&files, copies, super::corpus::variants_folder(args.out.as_deref()))?;
     // A shard without runs writes no file.
     let expected = 0..plan.shard.1.min(plan.runs.unwrap_or(u64::MAX));
     let missing: Vec<u64> = expected.filter(|shard| !finished.contains_key(shard)).collect();
@@ -100,7 +105,7 @@ fn invalid(path: &Path, why: impl std::fmt::Display) -> ExitCode {
 }
 
 /// The named files, and the files of shards in the named folders and their subfolders.
-fn files(paths: &[PathBuf]) -> Result<BTreeSet<PathBuf>, ExitCode> {
+fn files(paths: &[PathBuf], with_corpus: &[&PathBuf]) -> Result<BTreeSet<PathBuf>, ExitCode> {
     let mut files = BTreeSet::new();
     for path in paths {
         if !path.is_dir() {
@@ -108,7 +113,7 @@ fn files(paths: &[PathBuf]) -> Result<BTreeSet<PathBuf>, ExitCode> {
             continue;
         }
         let found = super::folders::files_below(path, &is_shard).map_err(|error| invalid(path, error))?;
-        if found.is_empty() {
+        if found.is_empty() && !with_corpus.contains(&path) {
             return Err(invalid(
                 path,
                 "it has no shard-*.jsonl; expected a folder that `trial explore --out` or `trial hunt --shard` wrote",
@@ -158,7 +163,7 @@ fn choose(all: &mut BTreeMap<u64, Copies>, record: Record, hash: u64) {
     copies.traces.extend(trace.filter(|trace| !copies.traces.contains(trace)));
 }
 
-fn add_up(files: &BTreeSet<PathBuf>, mut all: BTreeMap<u64, Copies>) -> Result<Summary, ExitCode> {
+fn add_up(files: &BTreeSet<PathBuf>, mut all: BTreeMap<u64, Copies>, out: &Path) -> Result<Summary, ExitCode> {
     let mut summary = Summary::default();
     for file in files {
         read(file, |mut record, hash| {
@@ -168,7 +173,9 @@ fn add_up(files: &BTreeSet<PathBuf>, mut all: BTreeMap<u64, Copies>) -> Result<S
                 if let Some((fingerprint, events)) = other {
                     record.compare(OtherRun::Finished { fingerprint, events });
                 }
+                record.move_file(out);
                 summary.add(&record);
+                record.save_file(&summary, out).unwrap_or_else(|error| eprintln!("trial: {error}"));
             }
         })?;
     }

@@ -5,6 +5,7 @@ mod bench;
 mod bugs;
 mod check;
 mod compare;
+mod corpus;
 mod cures;
 mod doctor;
 mod explain;

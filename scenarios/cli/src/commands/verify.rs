@@ -5,7 +5,7 @@ use super::explore::keep::Keeper;
 use super::explore::{jobs_for, publish, runnable, select};
 use super::selection::selected_bug;
 use super::signals::signals;
-use super::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, TRY_AGAIN, USAGE, VIOLATED};
+use super::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, TRY_AGAIN, USAGE, VIOLATED, corpus};
 use crate::cli::{Common, Format, VerifyArgs};
 use broker_types::lean::LeanCollect;
 use checker::CHECKS;
@@ -14,8 +14,12 @@ use reports::verify::{PartReport, Verification};
 use scenarios_file::{Scenario, Software};
 use scenarios_runner::bench::real_time;
 use scenarios_runner::run::{has_short_end, requests_of};
+use scenarios_search::corpus::Search;
 use scenarios_search::explore::gate::Gate;
-use scenarios_search::explore::{Executor, Named, Plan, Record, Repeated, Scenarios, Summary, seed_of};
+use scenarios_search::explore::{
+    Executor, Named, Plan, Record, Repeated, Scenarios, Source, Summary, Witness, seed_of,
+};
+use scenarios_search::swarm;
 use scenarios_spec::ClientSpec;
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -123,7 +127,15 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let leaks = sim::determinism::canaries().into_iter().filter(|canary| !canary.ok);
     let leaks: Vec<String> =
         leaks.map(|canary| format!("Not deterministic: {}: {}", canary.name, canary.detail)).collect();
-    let (summary, mut parts, needed_time) = run(&plan, &gate, args, &received, common).map_err(try_again)?;
+
+    // Apache Kafka is too slow to learn from. It can only run what our broker has found.
+    let mut all = parts(&plan.scenarios);
+    let of_swarm = plan_of(&plan, all.len() as u64 - 1, all.pop().map(|part| part.scenarios).unwrap_or_default());
+    let is_guided = software.apache.is_none() || args.corpus.is_some();
+    let search =
+        is_guided.then(|| corpus::search(&of_swarm, args.corpus.as_deref(), args.out.as_deref())).transpose()?;
+    let (summary, mut parts, needed_time) =
+        run(&plan, &gate, search.as_ref(), args, &received, common).map_err(try_again)?;
     let signal = signal_code(&received);
     if !leaks.is_empty() {
         parts[0].verdict = verdict(NOT_DETERMINISTIC);
@@ -138,10 +150,13 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
         quiet: common.quiet,
         received: &received,
     });
-    let folders = keeper
-        .map(|keeper| keeper.keep(&summary, |witness| by_name[&witness.scenario].spec(witness.seed, bug)))
-        .unwrap_or_default();
+    let spec_of = |witness: &Witness| match &search {
+        Some(search) if witness.seed == of_swarm.run(witness.k).1 => search.spec(witness.k),
+        _ => by_name[&witness.scenario].spec(witness.seed, bug),
+    };
+    let folders = keeper.map(|keeper| keeper.keep(&summary, spec_of)).unwrap_or_default();
     let mut campaign = summary.report(&folders, signal.is_some());
+    corpus::report(search.filter(|_| args.corpus.is_some()).map_or(Ok(None), |search| search.finish()), &mut campaign);
     campaign.gaps.extend(gaps(&summary, &parts, &software));
     campaign.remarks.extend(left_out.into_iter().chain(software.apache.as_ref().and(idle_checks(&summary, &software))));
     if parts.iter().any(|part| part.runs < part.needed) && !needed_time.is_zero() {
@@ -177,10 +192,22 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     Ok(ExitCode::from(signal.unwrap_or(code)))
 }
 
+/// With seeds of its own for each part, no run counts twice.
+fn plan_of(whole: &Plan, part: u64, scenarios: Vec<Named>) -> Plan {
+    Plan {
+        scenarios,
+        campaign: seed_of(whole.campaign, part),
+        crash_points: Vec::new(),
+        settings: Vec::new(),
+        ..*whole
+    }
+}
+
 /// Runs the parts one after the other. Returns the sum of all their runs, too, and the `--time` that a verdict needs at their pace.
 fn run(
     whole: &Plan,
     gate: &Gate,
+    search: Option<&Arc<Search>>,
     args: &VerifyArgs,
     received: &AtomicUsize,
     common: &Common,
@@ -190,14 +217,7 @@ fn run(
     let (mut percent_left, mut pace, mut enough) =
         (parts.iter().map(|part| part.percent).sum::<u32>(), Duration::ZERO, Duration::ZERO);
     for (index, Part { name, scenarios, percent, needed }) in (0..).zip(parts) {
-        // With seeds of its own for each part, no run counts twice.
-        let plan = Arc::new(Plan {
-            scenarios,
-            campaign: seed_of(whole.campaign, index),
-            crash_points: Vec::new(),
-            settings: Vec::new(),
-            ..*whole
-        });
+        let plan = Arc::new(plan_of(whole, index, scenarios));
         let started = real_time();
         let time = args.time.saturating_sub(started - begun) / percent_left * percent;
         percent_left -= percent;
@@ -205,16 +225,26 @@ fn run(
             eprintln!("{name} · {} s for at least {}, {} at a time", time.as_secs(), counted(needed, "run"), plan.jobs);
         }
 
-        let source = Scenarios { plan: plan.clone(), clients: ClientSpec::Workloads, own_seeds: name == REGRESSIONS };
+        let source: Arc<dyn Source> = match search.filter(|_| name == swarm::NAME) {
+            Some(search) => search.clone(),
+            None => Arc::new(Scenarios {
+                plan: plan.clone(),
+                clients: ClientSpec::Workloads,
+                own_seeds: name == REGRESSIONS,
+            }),
+        };
         let repeated = if name == DETERMINISM { Repeated::All } else { Repeated::Some };
         let dir = publish::folder(args.out.as_deref(), common).map(ToOwned::to_owned);
-        let executor = Executor::new(Arc::new(source), repeated, args.failures.hang_after, dir).with_gate(gate.clone());
-        let (mut summary, execution) = (Summary::default(), Execution::new(&plan, executor));
+        let executor = Executor::new(source, repeated, args.failures.hang_after, dir).with_gate(gate.clone());
+        let (mut summary, mut execution) = (Summary::default(), Execution::new(&plan, executor));
+        execution.out.clone_from(&args.out);
         let store = |record: &Record| {
             total.add(record);
             Ok(())
         };
         execution.run(Some(time), received, common, &mut summary, store)?;
+        // Each part numbers its own runs, so the curve is that of the last one, the swarm.
+        total.reach = std::mem::take(&mut summary.reach);
         if name == DETERMINISM {
             // This part has too few draws for a share. They count in the total.
             summary.inconclusive.clear();

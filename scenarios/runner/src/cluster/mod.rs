@@ -28,6 +28,7 @@ mod retries;
 mod scan;
 pub(crate) mod security;
 mod settings;
+mod signals;
 mod software;
 pub mod threads;
 mod tiers;
@@ -278,6 +279,11 @@ impl Shared {
         for error in codes.filter(|code| *code != 0).filter_map(ErrorCode::from_code) {
             self.with(|inner| inner.view.facts.refusals.add(error.name(), at));
         }
+    }
+
+    /// Notes which errors a client got for which API.
+    pub(crate) fn answered(&self, reply: &checker::Reply) {
+        self.with(|inner| reply.results.iter().for_each(|(_, code)| inner.view.signals.answered(reply.api, *code)));
     }
 
     pub(crate) fn traffic_ended(&self, at: checker::SimTime) {

@@ -125,6 +125,7 @@ pub struct View {
     pub processes: Vec<ProcessChange>,
     #[doc(hidden)]
     pub facts: reports::accounting::Facts,
+    pub(crate) signals: super::signals::Collector,
 }
 
 impl View {
@@ -306,6 +307,7 @@ impl View {
 
     fn apply(&mut self, at: SimTime, node: NodeId, fact: &Observation) {
         self.facts.observe(Duration::from_nanos(moment(at).0), node, fact);
+        self.signals.observe(node, fact);
         if !self.without_observations {
             let observed = Observed { at: Duration::from_nanos(moment(at).0), node, fact: fact.clone() };
             self.observed.push(observed, OBSERVATIONS_KEPT);

@@ -146,6 +146,7 @@ pub(super) fn judge(
         remarks: Vec::new(),
         account: None,
     };
+    report.signals = view.signals.finish(scenario, report);
     software.add_logs(report);
     let mut account = Account::new(&report.timeline, &facts, &harmed, entries);
     account.retain_cures(&|entry, cure| crate::cures::settings(cure, entry, scenario).is_some());

@@ -86,6 +86,7 @@ fn empty(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
         events: 0,
         simulated_ms: 0,
         marks: BTreeMap::new(),
+        signals: Default::default(),
         timeline: Timeline::default(),
         checks: Vec::new(),
         violations: Vec::new(),

@@ -61,8 +61,11 @@ pub(super) fn listener(
             let (scene, client_id, replies) = &*client;
             // Clients give bootstrap servers negative ids: -1 is broker 1.
             let call = Call { broker: NodeId(node.0.abs()), sent, ended: scene.now() };
-            let reply = Received::Reply(replies.complete(scene, call.broker, expected, response));
-            scene.shared.judge(|judge| judge.received(call, &reply));
+            let reply = replies.complete(scene, call.broker, expected, response);
+            if reply.is_answered {
+                scene.shared.answered(&reply);
+            }
+            scene.shared.judge(|judge| judge.received(call, &Received::Reply(reply)));
             let Some(asked) = asked else { return };
             // A client that stands still gets the response late. This is not the broker's fault.
             if matches!(asked, Asked::RebalancePhase(..)) && scene.shared.members.has_paused(client_id, sent) {

@@ -23,6 +23,7 @@ pub mod shard;
 mod summary;
 #[cfg(test)]
 mod tests;
+mod variant_file;
 pub mod worker;
 
 pub use done::{Done, Ending};
@@ -35,3 +36,4 @@ pub(crate) use running::COMPARED_ONE_IN;
 pub use running::Campaign;
 pub use running::in_parallel;
 pub use summary::{Failure, SCHEMA, Summary, Witness};
+pub(crate) use variant_file::VariantFile;

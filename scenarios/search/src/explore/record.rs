@@ -1,6 +1,6 @@
 //! What a campaign keeps of a run. Workers send it, and the files of shards store it.
 
-use super::{Done, Ending};
+use super::{Done, Ending, VariantFile};
 use crate::rerun::{Compared, OtherRun};
 use checker::Verdict;
 use reports::RunReport;
@@ -38,6 +38,11 @@ pub struct Record {
     /// Whether each kind of fault in the run's schedule had an effect.
     pub faults: BTreeMap<String, bool>,
     pub marks: BTreeMap<String, u64>,
+    #[serde(default)]
+    pub(crate) signals: reports::reach::Signals,
+    /// Only a variant has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) file: Option<VariantFile>,
     /// The number of cases of each check that had something to check.
     pub cases: BTreeMap<String, u64>,
     pub(crate) violated: BTreeSet<String>,
@@ -111,6 +116,7 @@ impl Record {
                 if report.violations.is_empty() { [(problem.check.clone(), false)].into() } else { kinds_of(report) };
         }
         self.marks.clone_from(&report.marks);
+        self.signals.clone_from(&report.signals);
         self.executed.extend(
             report.timeline.kafka.iter().flat_map(|kafka| &kafka.changes).flat_map(|changes| &changes.executed),
         );

@@ -127,6 +127,8 @@ pub struct Summary {
     /// The numbers of the changed methods that any run executed.
     #[doc(hidden)]
     pub executed: BTreeSet<usize>,
+    #[doc(hidden)]
+    pub reach: reports::reach::Reach,
 }
 
 impl Summary {
@@ -139,6 +141,7 @@ impl Summary {
     pub fn add(&mut self, record: &Record) {
         self.runs += 1;
         self.finished.insert(record.k);
+        self.reach.add(record.k, &record.signals);
         self.executed.extend(&record.executed);
         self.with_effect += u64::from(record.faults.values().any(|took_effect| *took_effect));
         self.drawn += u64::from(record.drawn);
@@ -306,6 +309,8 @@ impl Summary {
         let others = |key: &str| witness.rate["with"][key].as_u64().unwrap_or(0).saturating_sub(1);
         let (failed, runs) = match witness.drawn_faults {
             Some(_) => (others("failed"), others("runs")),
+            // The other variants had other faults.
+            None if witness.scenario == crate::swarm::VARIANT => (0, 0),
             None => (*count, self.scenarios.get(&witness.scenario)?.runs),
         };
         crate::fixes::line(&witness.reproduce, witness.seed, failed, runs)
@@ -382,6 +387,7 @@ impl Summary {
             compared: Vec::new(),
             planned: None,
             without_run: Vec::new(),
+            reach: self.reach.clone(),
         }
     }
 
@@ -479,6 +485,7 @@ impl Summary {
                 "why": why,
             })).collect::<Vec<_>>(),
             "marks": self.marks,
+            "reach": self.reach.json(),
             "assertions_never_held": self.never_held().collect::<Vec<_>>(),
             "compared": { "equal": self.compared_equal, "different": self.different, "failed": self.not_compared.0 },
             "interrupted": interrupted,

@@ -7,6 +7,7 @@ mod lengths;
 mod reduce;
 mod services;
 
+use crate::corpus::{Choice, Guide};
 use crate::explore::{Failure, Record, Source, seed_of};
 use broker_wire::ApiKey;
 use scenarios_application::outside::guests::Role;
@@ -23,6 +24,9 @@ use std::time::Duration;
 
 /// How often a command may fail after a fault that Kafka's clients cannot hide from it.
 const RESTARTS: u32 = 3;
+
+/// A kept run with this many drawn faults gets no further ones.
+const MAX_VARIED_STEPS: usize = 6;
 
 /// Drawn faults end by themselves. Kills skip so much time that the end of a shorter scenario would heal later faults.
 const DURATION: SimDuration = SimDuration::from_secs(600);
@@ -42,12 +46,22 @@ pub struct Hunter {
     pub signal: Arc<AtomicUsize>,
     /// The real time after which a failure is not reduced any further.
     pub deadline: Duration,
+    /// With `--corpus`.
+    pub guide: Option<Arc<Guide>>,
 }
 
 /// One run of the application in this process.
 pub struct Attempt {
     pub spec: RunSpec,
     pub run: Finished,
+}
+
+fn outage_of(step: &Step) -> Option<SimDuration> {
+    match &step.action {
+        Action::HoldRequests(fault) => fault.lasts.filter(|time| time.0 == lengths::LONG_OUTAGE),
+        Action::RefuseRequests(fault) => fault.lasts,
+        _ => None,
+    }
 }
 
 impl Hunter {
@@ -64,25 +78,39 @@ impl Hunter {
         self.dir.join(format!("{}-{seed:016x}", self.base.scenario.name))
     }
 
-    /// The run with these faults only. Its command names the scenario in its folder.
-    pub fn spec(&self, seed: u64, steps: Vec<Step>) -> RunSpec {
-        // The application cannot use the time of a long outage.
-        let outage_of = |step: &Step| match &step.action {
-            Action::HoldRequests(fault) => fault.lasts.filter(|time| time.0 == lengths::LONG_OUTAGE),
-            Action::RefuseRequests(fault) => fault.lasts,
-            _ => None,
-        };
-        let outage: Duration = steps.iter().filter_map(outage_of).map(|time| time.0).sum();
-        let is_fatal = |step: &Step| match &step.action {
+    /// Whether Kafka's clients cannot hide this fault from the application.
+    fn may_end_command(&self, step: &Step) -> bool {
+        let is_fatal = match &step.action {
             Action::RefuseRequests(fault) => !fault.error.is_retriable(),
             Action::PauseCommand(fault) | Action::IsolateCommand(fault) => {
                 self.guests() > 0 && fault.lasts == Some(lengths::BEYOND_SESSION)
             }
             action => matches!(action, Action::SkipTime(_) | Action::Rebalance(_)),
         };
+        is_fatal || outage_of(step).is_some_and(|time| !time.0.is_zero())
+    }
+
+    /// Names all that decides which faults are valid. The code of the application is not a part of it, so a corpus outlives its changes.
+    pub fn purpose(&self) -> String {
+        let mut parts = vec![self.base.scenario.to_toml(), self.may_restart.to_string(), self.guests().to_string()];
+        parts.extend(
+            [self.base.scenario.cluster.software.has_upgrade(), self.may_delay_threads].map(|flag| flag.to_string()),
+        );
+        if let ClientSpec::Simulated(application) = &self.base.clients {
+            parts.extend(application.members.iter().filter_map(|member| member.service.clone()));
+        }
+        format!("hunt {:016x}", xxhash_rust::xxh3::xxh3_64(parts.join("\n").as_bytes()))
+    }
+
+    /// The run with these faults only. Its command names the scenario in its folder.
+    pub fn spec(&self, seed: u64, steps: Vec<Step>) -> RunSpec {
+        // The application cannot use the time of a long outage.
+
+        let outage: Duration = steps.iter().filter_map(outage_of).map(|time| time.0).sum();
+
         // Each start during an outage can fail again.
         let during_outage = (outage.as_secs() / AFTER_FAILURE.as_secs()) as u32;
-        let restarts = if steps.iter().any(is_fatal) || !outage.is_zero() { RESTARTS + during_outage } else { 0 };
+        let restarts = if steps.iter().any(|step| self.may_end_command(step)) { RESTARTS + during_outage } else { 0 };
 
         let mut clients = self.base.clients.clone();
         let allow = |own_restarts: &mut u32, time_limit: &mut Duration| {
@@ -146,6 +174,17 @@ impl Draws {
         self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Adds an episode to most kept runs, but none that needs further restarts or time.
+    fn vary(&self, mut steps: Vec<Step>, seed: u64) -> Vec<Step> {
+        let Draws { hunter, requests, system, .. } = self;
+        let more = draw::steps(seed, seed >> 32, (requests, system), hunter.may_restart, hunter.guests());
+        let has_room = steps.len() < hunter.base.scenario.steps.len() + MAX_VARIED_STEPS;
+        if has_room && !more.iter().any(|step| hunter.may_end_command(step)) {
+            steps.extend(more.into_iter().map(|step| Step { required: false, ..step }));
+        }
+        steps
+    }
+
     /// The whole run that shows a failure. `None` if it has crashed or hung, or if its seed gives another result now.
     fn witness(&self, Failure { signature, witness, .. }: &Failure) -> Option<Attempt> {
         if let Some(kept) = self.failed().remove(signature) {
@@ -167,7 +206,16 @@ impl Source for Draws {
     fn spec(&self, k: u64) -> RunSpec {
         let Draws { hunter, requests, system, .. } = self;
         let (seed, scenario) = (seed_of(hunter.base.seed, k), &hunter.base.scenario);
-        let Some(turn) = k.checked_sub(1) else { return hunter.spec(seed, Vec::new()) };
+        if k == 0 {
+            return hunter.spec(seed, Vec::new());
+        }
+        let turn = match hunter.guide.as_ref().map(|guide| guide.choose(k)) {
+            Some(Choice::Vary(entry, _)) => return hunter.spec(seed, self.vary(entry.scenario().steps, seed)),
+            Some(Choice::Blind(nth)) => nth.saturating_sub(1),
+            // A hunt has no starting points.
+            Some(Choice::Start(_)) => seed >> 32,
+            None => k - 1,
+        };
 
         let mut steps = scenarios_runner::run::schedule(scenario, seed).written_into(scenario).steps;
         if !steps.is_empty() {
@@ -189,6 +237,7 @@ impl Source for Draws {
         // Only the runs that are kept get the file that their command names.
         record.reproduce.clear();
         record.drawn_faults = Some(spec.scenario.steps.len());
+        self.hunter.guide.iter().for_each(|guide| guide.ended(record, Some(&spec.scenario)));
 
         let Some((problem, run)) = record.problem.as_ref().zip(run) else { return };
         let (mut failed, signature) = (self.failed(), record.signature(problem));

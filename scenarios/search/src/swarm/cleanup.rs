@@ -2,13 +2,17 @@
 
 use super::dice::Dice;
 use super::safety::Safety;
+use super::themes::Theme;
 use scenarios_file::{Action, AlterConfig, Config, ConfigValue, Proportion, Scenario, Step, Trigger, Workload};
 use scenarios_runner::partition_rules;
 use std::time::Duration;
 
-/// The shares of draws in which logs are cleaned up, and in which the metadata log is, in percent.
+/// The shares of mixed draws in which logs are cleaned up, and in which the metadata log is, in percent.
 const CHANCE: u64 = 45;
-const SNAPSHOT_CHANCE: u64 = 35;
+const SNAPSHOT_CHANCE: u64 = 25;
+/// The share of the other draws in which an idle controller writes records. Each makes all nodes fetch twice.
+const IDLE_RECORDS_CHANCE: u64 = 10;
+pub(super) const IDLE_INTERVAL: &str = "metadata.max.idle.interval.ms";
 
 /// Keys that decide what may be removed, or that would stop the cleaner for a whole run. Only this module draws them.
 pub(super) const KEYS: &[&str] = &[
@@ -23,9 +27,9 @@ pub(super) const KEYS: &[&str] = &[
     "io.max.bytes.per.second",
 ];
 
-pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
+pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, theme: Option<&Theme>) {
     let run = scenario.run.duration.0.as_millis() as u64;
-    if dice.percent(SNAPSHOT_CHANCE) {
+    if theme.map_or(dice.percent(SNAPSHOT_CHANCE), |theme| theme.snapshots) {
         let config = &mut scenario.cluster.config;
         match dice.percent(60) {
             true => set(config, "metadata.log.max.snapshot.interval.ms", dice.spread(run / 40, run / 4)),
@@ -33,8 +37,11 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
         }
         set(config, dice.of(["metadata.max.retention.ms", "metadata.max.retention.bytes"]), dice.spread(1, run / 4));
         set(config, "metadata.log.segment.ms", dice.spread(run / 40, run / 4));
+    } else if !dice.percent(IDLE_RECORDS_CHANCE) {
+        set(&mut scenario.cluster.config, IDLE_INTERVAL, 0);
     }
-    if !dice.percent(CHANCE) {
+
+    if !theme.map_or(dice.percent(CHANCE), |theme| theme.cleanup) {
         return;
     }
     let config = &mut scenario.cluster.config;

@@ -46,7 +46,7 @@ pub(super) fn topic(name: &str, cluster: &Cluster, dice: &mut Dice, safety: Safe
 }
 
 /// A slow network keeps requests in flight, so that faults hit them even at a low rate.
-fn network(dice: &mut Dice) -> Network {
+pub(super) fn network(dice: &mut Dice) -> Network {
     let mut network = Network::default();
     if dice.percent(60) {
         network.latency = DurationRange::from_millis(1, dice.spread(4, 60));
@@ -60,7 +60,7 @@ fn network(dice: &mut Dice) -> Network {
     network
 }
 
-fn disk(dice: &mut Dice) -> Disk {
+pub(super) fn disk(dice: &mut Dice) -> Disk {
     let mut disk = Disk::default();
     if dice.percent(40) {
         disk.sync_latency = DurationRange::from_millis(1, dice.spread(4, 40));

@@ -32,6 +32,15 @@ impl Dice {
         items[self.between(1, N as u64) as usize - 1]
     }
 
+    /// The index of one of these weights, by its share of their sum.
+    pub(crate) fn weighted(&mut self, weights: &[u64]) -> Option<usize> {
+        let (drawn, mut sum) = (self.between(1, weights.iter().sum()), 0);
+        weights.iter().position(|weight| {
+            sum += weight;
+            sum >= drawn
+        })
+    }
+
     /// `None` if there are no items.
     pub(crate) fn pick<T>(&mut self, items: impl IntoIterator<Item = T>) -> Option<T> {
         let items: Vec<T> = items.into_iter().collect();

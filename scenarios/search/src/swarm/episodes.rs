@@ -5,12 +5,14 @@
 use super::cluster::is_long;
 use super::dice::Dice;
 use super::safety::Safety;
+use super::themes::Theme;
 use super::{faults, grammar, targets};
 use scenarios_file::{Scenario, Target};
 use toml::Value;
 
 /// What the cluster does in reaction to a fault.
 struct Protocol {
+    name: &'static str,
     /// The node at which it starts; `None` if the scenario does not use the protocol.
     node: fn(&Scenario, &mut Dice) -> Option<Target>,
     /// The steps that start it.
@@ -29,6 +31,7 @@ const MEMBER_CHANGES: &[&str] = &["join-group", "restart-consumer", "pause-clien
 const PROTOCOLS: &[Protocol] = &[
     // The quorum elects a leader.
     Protocol {
+        name: "quorum",
         node: |_, _| Some(Target::ActiveController),
         causes: OUTAGES,
         events: &["quorum-epoch", "quorum-vote", "quorum-leader"],
@@ -37,6 +40,7 @@ const PROTOCOLS: &[Protocol] = &[
     },
     // A partition gets another leader.
     Protocol {
+        name: "leader",
         node: |scenario, dice| targets::partition(scenario, dice).map(Target::Leader),
         causes: OUTAGES,
         events: &["became-leader", "became-leader", "truncated"],
@@ -45,6 +49,7 @@ const PROTOCOLS: &[Protocol] = &[
     },
     // A broker leaves its ISRs and returns.
     Protocol {
+        name: "isr",
         node: |scenario, dice| dice.pick(1..=scenario.cluster.brokers).map(Target::Broker),
         causes: &["crash", "shutdown", "shutdown", "power-loss"],
         events: &["log-loaded", "isr-proposed"],
@@ -53,6 +58,7 @@ const PROTOCOLS: &[Protocol] = &[
     },
     // Logs are created and removed.
     Protocol {
+        name: "topics",
         node: |_, _| Some(Target::AnyBroker),
         causes: TOPIC_CHANGES,
         events: &["log-loaded", "log-loaded", "log-start"],
@@ -61,6 +67,7 @@ const PROTOCOLS: &[Protocol] = &[
     },
     // A partition moves.
     Protocol {
+        name: "move",
         node: |scenario, dice| targets::partition(scenario, dice).map(Target::Leader),
         causes: &["reassign"],
         events: &["log-loaded", "isr-proposed", "replica-removed"],
@@ -69,6 +76,7 @@ const PROTOCOLS: &[Protocol] = &[
     },
     // The voters change.
     Protocol {
+        name: "voters",
         node: |scenario, dice| {
             let has_spare = scenario.cluster.controller_ids().count() > 1;
             has_spare.then(|| dice.of([&Target::ActiveController, &Target::AnyController]).clone())
@@ -80,6 +88,7 @@ const PROTOCOLS: &[Protocol] = &[
     },
     // A log is cleaned up.
     Protocol {
+        name: "cleanup",
         node: |scenario, dice| {
             let is_on = scenario.cluster.config.contains_key("log.cleaner.backoff.ms");
             targets::partition(scenario, dice).filter(|_| is_on).map(Target::Leader)
@@ -91,6 +100,7 @@ const PROTOCOLS: &[Protocol] = &[
     },
     // A node falls behind the start of the metadata log.
     Protocol {
+        name: "snapshot",
         node: |scenario, _| scenario.cluster.config.contains_key("metadata.log.segment.ms").then_some(Target::AnyNode),
         causes: OUTAGES,
         events: &["snapshot-written", "snapshot-loaded"],
@@ -99,6 +109,7 @@ const PROTOCOLS: &[Protocol] = &[
     },
     // A group rebalances.
     Protocol {
+        name: "rebalance",
         node: |scenario, dice| targets::group(scenario, dice).map(Target::GroupCoordinator),
         causes: MEMBER_CHANGES,
         events: &["group-changed", "member-gone"],
@@ -107,6 +118,7 @@ const PROTOCOLS: &[Protocol] = &[
     },
     // Members wait for their assignment.
     Protocol {
+        name: "assignment",
         node: |scenario, dice| targets::group(scenario, dice).map(Target::GroupCoordinator),
         causes: &["join-group"],
         events: &["member-changed"],
@@ -115,6 +127,7 @@ const PROTOCOLS: &[Protocol] = &[
     },
     // A transaction is interrupted.
     Protocol {
+        name: "transaction",
         node: targets::transaction_coordinator,
         causes: &["pause-producer", "restart-producer", "pause-client", "isolate", "pause"],
         events: &["transaction-marker", "transaction-changed"],
@@ -154,18 +167,17 @@ struct Episodes<'a> {
     safety: Safety,
 }
 
-pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
+pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, theme: Option<&Theme>) {
     let mut episodes = Episodes { scenario, dice, safety };
-    for protocol in PROTOCOLS {
-        if episodes.dice.percent(if is_long(episodes.scenario) { LONG_RUN_CHANCE } else { CHANCE }) {
-            episodes.disturb(protocol);
+    match theme {
+        Some(theme) => episodes.of_theme(theme),
+        None => episodes.mix(),
+    }
+
+    if theme.is_none_or(|theme| !theme.protocols.is_empty()) {
+        for _ in 0..episodes.dice.of([0, 0, 1, 2, 4]) {
+            episodes.aim_at_disk();
         }
-    }
-    if episodes.dice.percent(CHANCE) {
-        episodes.do_and_undo();
-    }
-    for _ in 0..episodes.dice.of([0, 0, 1, 2, 4]) {
-        episodes.aim_at_disk();
     }
     episodes.let_time_pass();
 }
@@ -205,6 +217,26 @@ fn millis(time: u64) -> Value {
 impl Episodes<'_> {
     fn end(&self) -> u64 {
         self.scenario.run.duration.0.as_millis() as u64
+    }
+
+    fn mix(&mut self) {
+        for protocol in PROTOCOLS {
+            if self.dice.percent(if is_long(self.scenario) { LONG_RUN_CHANCE } else { CHANCE }) {
+                self.disturb(protocol);
+            }
+        }
+        if self.dice.percent(CHANCE) {
+            self.do_and_undo();
+        }
+    }
+
+    fn of_theme(&mut self, theme: &Theme) {
+        for (index, name) in theme.protocols.iter().enumerate() {
+            let protocol = PROTOCOLS.iter().find(|protocol| protocol.name == name).expect("a test draws each theme");
+            if index == 0 || self.dice.percent(50) {
+                self.disturb(protocol);
+            }
+        }
     }
 
     fn disturb(&mut self, protocol: &Protocol) {
@@ -276,7 +308,7 @@ impl Episodes<'_> {
             // The topic is created again.
             return self.at(start + end / 20, &["delete-topic"], &Target::AnyBroker, 0, None);
         }
-        let Some(word) = grammar::steps().into_iter().find(|word| word.name == "reassign") else { return };
+        let word = grammar::step("reassign");
         for (at, first) in [(start + end / 20, 2), (start + end / 2, 1)] {
             let replicas: Vec<_> = (first..=brokers).map(|number| Target::Broker(number).to_string()).collect();
             let fixed = [("partition", partition.to_string().into()), ("replicas", replicas.into())];
@@ -315,8 +347,7 @@ impl Episodes<'_> {
         fixed.extend(request.into_iter().flat_map(|(api, nth)| [("api", api.into()), ("nth", nth.into())]));
         let (head, before) = (format!("required = false\n{trigger}"), self.scenario.steps.len());
         for _ in 0..words.len().min(2) {
-            let name = self.dice.pick(words);
-            let word = grammar::steps().into_iter().find(|word| Some(&word.name) == name);
+            let word = self.dice.pick(words).map(|name| grammar::step(name));
             if let Some(word) = word.filter(|_| self.scenario.steps.len() == before) {
                 faults::add_fault(self.scenario, word, &head, &fixed, self.dice, self.safety);
             }

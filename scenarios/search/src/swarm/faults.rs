@@ -3,6 +3,7 @@
 use super::dice::Dice;
 use super::grammar::{self, Word};
 use super::safety::{Safety, VICTIM};
+use super::themes::Theme;
 use super::values::Values;
 use super::{settings, targets};
 use broker_types::Mark;
@@ -37,15 +38,19 @@ const CHANCES: &[(&str, u64)] = &[
     ("-error", 4),
 ];
 const OTHER_CHANCE: u64 = 8;
+const THEME_CHANCE: u64 = 33;
 
 /// No fault starts in the first second of most runs, so that something is written that could be lost.
 const QUIET_START_MS: u64 = 1000;
 
-pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
+pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, theme: Option<&Theme>) {
     let nemeses = grammar::nemeses();
-    for step in grammar::steps() {
+    let steps =
+        theme.map_or_else(grammar::steps, |theme| theme.faults.iter().map(|name| grammar::step(name)).collect());
+    for step in steps {
         let chance = CHANCES.iter().find(|(part, _)| step.name.contains(part));
         let chance = match (scenario.cluster.log_dirs, step.name) {
+            _ if theme.is_some() => THEME_CHANCE,
             (1, "move-replicas") => 0,
             _ if scenarios_file::STORE_ACTIONS.contains(&step.name) => continue,
             (2.., "move-replicas") => 60,
@@ -174,7 +179,8 @@ pub(super) fn add_fault(
         let undo = step.and_then(|step| opposite_after(scenario, step, dice).or_else(|| cancel_after(step, dice)));
         scenario.steps.extend(undo);
         // The draw was read without the settings, which a change of one can contradict.
-        if scenarios_file::check_supported(super::NAME, "", scenario).is_err() {
+        let changes_settings = matches!(word.name, "alter-config" | "create-topic" | "delete-topic");
+        if changes_settings && scenarios_file::check_supported(super::NAME, "", scenario).is_err() {
             scenario.steps.truncate(before);
         }
     }

@@ -32,6 +32,11 @@ pub(super) fn steps() -> Vec<Word> {
     steps
 }
 
+pub(super) fn step(name: &str) -> Word {
+    static ALL: LazyLock<Vec<Word>> = LazyLock::new(steps);
+    *ALL.iter().find(|word| word.name == name).unwrap_or_else(|| panic!("unknown step `{name}`"))
+}
+
 pub(super) fn nemeses() -> Vec<Word> {
     words("nemesis", &SCHEMA["definitions"]["NemesisRule"])
 }

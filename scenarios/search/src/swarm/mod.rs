@@ -3,12 +3,13 @@
 //! Each feature is on in some draws and off in the others, because one feature can hide the bugs of another: a broker that
 //! crashes every second never reaches a timeout.
 //!
-//! The swarm has no list of features. Settings come from the tables of broker and topic keys ([`settings`]). Workloads and
+//! Most draws have one [theme](themes), and the others mix all features. Settings come from the tables of broker and topic keys ([`settings`]). Workloads and
 //! faults come from the schema of scenario files ([`grammar`]), with a value for each field by its type ([`values`]). The
 //! parser decides what is valid, so each draw is a file that a user could have written.
 
 mod cleanup;
 mod cluster;
+mod corners;
 mod dice;
 mod episodes;
 mod faults;
@@ -22,49 +23,93 @@ mod software;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod themes;
 mod threads;
 mod tiers;
 mod upgrades;
 mod values;
+mod variants;
 mod workloads;
 
+use corners::{CORNERS, Corner};
 pub(crate) use dice::Dice;
 use safety::Safety;
 use scenarios_file::{Allowed, DiskModel, Loaded, Scenario, SimDuration};
+pub(crate) use software::adapt;
 pub use software::{can_keep, draw_for};
+use themes::Theme;
+pub(crate) use variants::{vary, without_story};
 
 /// The name of every drawn scenario, also on the command line.
 pub const NAME: &str = "swarm";
+/// The name of a scenario that comes from a corpus, so that its seed alone does not draw it.
+pub(crate) const VARIANT: &str = "variant";
 
-/// The share of draws with at most one fault, in percent. Each further fault would start the judge's time limits again.
+/// The share of mixed draws with at most one fault, in percent. Each further fault would start the judge's time limits again.
 const CALM_CHANCE: u64 = 15;
+/// The distance between the corners of two turns: a prime, so that they reach all, and neighbors have other themes.
+const STRIDE: usize = 1009;
 
 /// Returns the scenario of this seed, which is also the seed of its run.
 #[must_use]
 pub fn draw(seed: u64) -> Scenario {
+    let theme = theme_of(seed);
+    draw_with(seed, theme, theme.and_then(|theme| Corner::draw(theme, &mut Dice::new(seed, "corner"))))
+}
+
+/// Consecutive turns go through all [`corners`].
+pub(crate) fn draw_corner(turn: usize, seed: u64) -> Scenario {
+    let corner = &CORNERS[turn % CORNERS.len() * STRIDE % CORNERS.len()];
+    draw_with(seed, Some(corner.theme), Some(corner))
+}
+
+fn theme_of(seed: u64) -> Option<&'static Theme> {
+    Theme::draw(&mut Dice::new(seed, "theme"))
+}
+
+/// The cluster of a draw, still without settings, clients and faults.
+fn frame(seed: u64, theme: Option<&Theme>) -> (Scenario, Safety) {
+    let drawn = Safety::draw(&mut Dice::new(seed, "safety"));
+    let safety = theme.map_or(drawn, |theme| theme.safety(drawn));
+    let mut scenario = cluster::draw(&mut Dice::new(seed, "cluster"), safety);
+    theme.iter().for_each(|theme| theme.shape(&mut scenario, &mut Dice::new(seed, "shape")));
+
+    (scenario.name, scenario.run.seed) = (NAME.to_owned(), Some(seed));
+    scenario.tags = [theme.map_or("mixed", |theme| &theme.name), safety.tag()].map(str::to_owned).into();
+    (scenario, safety)
+}
+
+fn draw_with(seed: u64, theme: Option<&'static Theme>, corner: Option<&Corner>) -> Scenario {
     let dice = |part| Dice::new(seed, part);
-    let safety = Safety::draw(&mut dice("safety"));
-    let mut scenario = cluster::draw(&mut dice("cluster"), safety);
-    scenario.name = NAME.to_owned();
-    scenario.run.seed = Some(seed);
-    let is_calm = dice("calm").percent(CALM_CHANCE);
+    let (mut scenario, safety) = frame(seed, theme);
+    let is_calm = theme.is_none() && dice("calm").percent(CALM_CHANCE);
     if is_calm {
         scenario.run.duration = SimDuration::from_secs(dice("length").between(70, 120));
     }
-    workloads::add(&mut scenario, &mut dice("workloads"), safety);
-    settings::add(&mut scenario, &mut dice("settings"), safety);
-    cleanup::add(&mut scenario, &mut dice("cleanup"), safety);
+
+    workloads::add(&mut scenario, &mut dice("workloads"), safety, theme);
+
+    settings::add(&mut scenario, &mut dice("settings"), safety, theme);
+    cleanup::add(&mut scenario, &mut dice("cleanup"), safety, theme);
+
     if is_calm {
         episodes::add_one_fault(&mut scenario, &mut dice("episodes"), safety);
     } else {
-        episodes::add(&mut scenario, &mut dice("episodes"), safety);
-        faults::add(&mut scenario, &mut dice("faults"), safety);
+        episodes::add(&mut scenario, &mut dice("episodes"), safety, theme);
+        faults::add(&mut scenario, &mut dice("faults"), safety, theme);
     }
-    tiers::add(&mut scenario, &mut dice("tiers"), safety, is_calm);
+
+    // These have faults of their own.
+    let is_calm = is_calm || theme.is_some_and(|theme| theme.protocols.is_empty());
+    if theme.map_or(dice("store").percent(tiers::CHANCE), |theme| theme.tiers) {
+        tiers::add(&mut scenario, &mut dice("tiers"), safety, is_calm);
+    }
     shares::add(&mut scenario, &mut dice("shares"), safety, is_calm);
     if !is_calm {
         internal_topics::add(&mut scenario, &mut dice("internal topics"));
     }
+    corner.iter().for_each(|corner| corner.add(&mut scenario, &mut dice("steps of corner"), safety));
+
     scenario.disk.model = dice("disk model").of([DiskModel::Torn, DiskModel::Ordered]);
     expect(&mut scenario, if safety.allows_losses() { Allowed::Counted } else { Allowed::StaleReads });
     scenario

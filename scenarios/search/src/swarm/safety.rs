@@ -1,7 +1,7 @@
 //! Which draws stay within Kafka's guarantees. In those, any loss is a violation.
 
 use super::dice::Dice;
-use scenarios_file::{Acks, Action, Cluster, Cost, Target, Workload};
+use scenarios_file::{Acks, Action, Cluster, Cost, Scenario, Target, Workload};
 
 /// The reason why a draw cannot lose an acknowledged record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,6 +31,22 @@ impl Safety {
             46..=62 => Safety::OneVictim,
             _ => Safety::None,
         }
+    }
+
+    /// A draw has this tag, so that its variants can keep to the same limits.
+    pub(super) fn tag(self) -> &'static str {
+        match self {
+            Safety::KeptPages => "keeps-page-caches",
+            Safety::Flushed => "syncs-each-record",
+            Safety::OneVictim => "has-one-victim",
+            Safety::None => "may-lose-records",
+        }
+    }
+
+    /// `None` if the swarm has not drawn it.
+    pub(super) fn of(scenario: &Scenario) -> Option<Self> {
+        let all = [Safety::KeptPages, Safety::Flushed, Safety::OneVictim, Safety::None];
+        all.into_iter().find(|safety| scenario.tags.iter().any(|tag| tag == safety.tag()))
     }
 
     pub(super) fn allows_losses(self) -> bool {

@@ -5,6 +5,7 @@
 
 use super::dice::Dice;
 use super::safety::Safety;
+use super::themes::Theme;
 use broker_core::metadata::{Support, TopicKey};
 use broker_node::{KafkaKey, KeyState};
 use broker_types::lean::LeanCollect;
@@ -73,7 +74,8 @@ const TOGETHER: &[(u64, &[&str])] = &[
     (30, &["unclean.leader.election.enable", "unclean.leader.election.interval.ms"]),
 ];
 
-pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
+pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, theme: Option<&Theme>) {
+    add_fitting(scenario, &theme.map(|theme| theme.settings(dice)).unwrap_or_default());
     let config = &mut scenario.cluster.config;
     let min_isr = if safety == Safety::OneVictim { 2 } else { dice.of([1, 1, 2, 2, 2, 2, 3]) };
     config.insert("min.insync.replicas".to_owned(), ConfigValue::Integer(min_isr));
@@ -84,27 +86,44 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
         let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
         config.insert("replica.selector.class".to_owned(), selector.into());
     }
-    let groups = TOGETHER.iter().filter(|(chance, _)| dice.percent(*chance));
-    let together: Vec<&str> = groups.flat_map(|(_, names)| *names).copied().collect();
-    let chance = dice.of([0, 5, 10, 30]);
-    for key in keys(ConfigScope::Broker, safety) {
-        let is_on = together.contains(&key.name) || dice.percent(chance);
-        if is_on && !scenario.cluster.config.contains_key(key.name) {
-            scenario.cluster.config.extend(entry(key, dice));
-            if !can_run(scenario) {
-                scenario.cluster.config.remove(key.name);
-            }
+
+    // A draw with a theme is short, so its brokers must time out soon.
+    let groups = TOGETHER.iter().enumerate().filter(|(index, (chance, _))| match theme {
+        Some(_) => *index == 0 || dice.percent(chance / 4),
+        None => dice.percent(*chance),
+    });
+    let together: Vec<&str> = groups.flat_map(|(_, (_, names))| *names).copied().collect();
+    let chance = if theme.is_some() { dice.of([0, 0, 5, 10]) } else { dice.of([0, 5, 10, 30]) };
+    let mut drawn = Vec::new();
+    for key in keys(ConfigScope::Broker, safety).filter(|key| !config.contains_key(key.name)) {
+        if together.contains(&key.name) || dice.percent(chance) {
+            drawn.extend(entry(key, dice));
         }
     }
+    add_fitting(scenario, &drawn);
+
     for topic in &mut scenario.topics {
         for _ in 0..dice.of([0, 0, 1, 2, 5]) {
             topic.config.extend(of_topic(dice, safety));
         }
     }
     for side in ["leader", "follower"] {
-        if dice.percent(15) {
+        if dice.percent(theme.map_or(15, |theme| if theme.throttles { 60 } else { 0 })) {
             add_throttle(scenario, side, dice);
         }
+    }
+}
+
+/// Adds those of the settings with which the scenario can run. Most can, so they are tried in halves.
+pub(super) fn add_fitting(scenario: &mut Scenario, settings: &[(String, ConfigValue)]) {
+    scenario.cluster.config.extend(settings.iter().cloned());
+    if settings.is_empty() || can_run(scenario) {
+        return;
+    }
+
+    settings.iter().for_each(|(key, _)| _ = scenario.cluster.config.remove(key));
+    if settings.len() > 1 {
+        settings.chunks(settings.len().div_ceil(2)).for_each(|half| add_fitting(scenario, half));
     }
 }
 
@@ -170,9 +189,10 @@ pub(super) fn keys(scope: ConfigScope, safety: Safety) -> impl Iterator<Item = &
     config_keys(scope).filter(move |key| {
         let works = match scope {
             ConfigScope::Topic => TopicKey::find(key.name).is_some_and(|key| key.support == Support::Used),
-            ConfigScope::Broker => KafkaKey::all()
-                .iter()
-                .any(|row| row.name == key.name && row.state == KeyState::Works && !row.is_for_security()),
+            ConfigScope::Broker => {
+                let row = KafkaKey::all().binary_search_by_key(&key.name, |row| row.name).map(|at| KafkaKey::all()[at]);
+                row.is_ok_and(|row| row.state == KeyState::Works && !row.is_for_security())
+            }
         };
         let is_cleanup = super::cleanup::KEYS.iter().any(|ending| key.name.ends_with(ending));
         works

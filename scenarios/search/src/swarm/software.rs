@@ -1,8 +1,9 @@
 //! Draws that fit a broker.
 
-use super::{Dice, Safety, cluster, kept, upgrades};
+use super::cleanup::IDLE_INTERVAL;
+use super::{Dice, Safety, kept, upgrades};
 use scenarios_apache::Apache;
-use scenarios_file::{Config, Scenario, Software};
+use scenarios_file::{Config, ConfigValue, Scenario, Software};
 use scenarios_runner::run::{has_short_end, requests_of};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -26,23 +27,35 @@ fn is_small(scenario: &Scenario) -> bool {
 /// One draw, if this broker can run it with the `kept` settings.
 fn attempt(software: &Software, kept: &Config, seed: u64, must_be_small: bool) -> Option<Scenario> {
     // The cluster alone is quick to draw.
-    let safety = Safety::draw(&mut Dice::new(seed, "safety"));
-    if must_be_small && !is_small(&cluster::draw(&mut Dice::new(seed, "cluster"), safety)) {
+    if must_be_small && !is_small(&super::frame(seed, super::theme_of(seed)).0) {
         return None;
     }
+    let draw = adapt(software, kept, super::draw(seed), seed)?;
+    (!must_be_small || is_small(&draw) && has_short_end(&draw) && requests_of(&draw) <= SMALL_REQUESTS).then_some(draw)
+}
 
-    let mut draw = super::draw(seed);
+/// Fits a draw or a variant to a broker and to the `kept` settings. `None` if it cannot run with them.
+pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed: u64) -> Option<Scenario> {
+    // A follower of Apache Kafka may learn a high watermark only with the next record.
+    if software.is_derived {
+        draw.cluster.config.retain(|key, value| key != IDLE_INTERVAL || *value != ConfigValue::Integer(0));
+    }
     kept::apply(&mut draw, kept);
     if software.has_upgrade() {
+        let safety = Safety::of(&draw).unwrap_or(Safety::None);
         upgrades::add(&mut draw, &mut Dice::new(seed, "upgrade"), safety);
     }
-    let draw = Apache::of(software).iter().fold(draw, |draw, kafka| kafka.trim(draw));
+    let mut draw = Apache::of(software).iter().fold(draw, |draw, kafka| kafka.trim(draw));
 
     // The checks of tiered storage need what only our broker reports.
     let is_judged = !(software.is_derived && draw.cluster.has_store());
-    let has_size = !must_be_small || is_small(&draw) && has_short_end(&draw) && requests_of(&draw) <= SMALL_REQUESTS;
-    (is_judged && has_size && kept::fits(&draw, kept) && scenarios_spec::refusals(software, &draw).is_empty())
-        .then_some(draw)
+    if !is_judged || !kept::fits(&draw, kept) || !scenarios_spec::refusals(software, &draw).is_empty() {
+        return None;
+    }
+    if software.has_agent() {
+        super::threads::add(&mut draw, &mut Dice::new(seed, "threads"));
+    }
+    Some(draw)
 }
 
 /// Whether the swarm finds scenarios for these settings.
@@ -59,9 +72,7 @@ pub fn draw_for(software: &Software, kept: &Config, seed: u64) -> Scenario {
     });
 
     let mut scenario = found.expect("enough draws fit");
-    if software.has_agent() {
-        super::threads::add(&mut scenario, &mut Dice::new(seed, "threads"));
-    }
+
     (scenario.run.seed, scenario.cluster.software) = (Some(seed), software.clone());
     scenario
 }

@@ -108,3 +108,54 @@ fn upgrades_are_finished_left_or_rolled_back() {
         ["rolling-rollback", "rolling-upgrade", "upgrade-features"].into()
     );
 }
+
+#[test]
+fn each_corner_has_its_fault_and_the_turns_reach_all() {
+    let mut seen = BTreeSet::new();
+    for (turn, corner) in CORNERS.iter().enumerate() {
+        let text = draw_with(turn as u64, Some(corner.theme), Some(corner)).to_toml();
+        let has_fields =
+            |line: &str| corner.fields.iter().all(|(name, value)| line.contains(&format!("{name} = {value}")));
+        assert!(
+            text.lines().any(|line| line.starts_with(corner.word) && has_fields(line)),
+            "{} {:?}",
+            corner.word,
+            corner.fields
+        );
+        seen.insert(turn * STRIDE % CORNERS.len());
+    }
+    assert_eq!(seen.len(), CORNERS.len());
+}
+
+#[test]
+fn each_theme_is_drawn_with_its_workloads() {
+    for theme in themes::THEMES.iter() {
+        let needed = theme.workloads.iter().filter(|fields| !fields["word"].to_string().contains('?')).count();
+        let mut draws = DRAWS.iter().filter(|draw| draw.tags[0] == theme.name).peekable();
+        assert!(draws.peek().is_some() && draws.all(|draw| draw.workloads.len() >= needed), "{}", theme.name);
+    }
+}
+
+#[test]
+fn variants_of_variants_are_valid_files_within_the_safety_of_their_draw() {
+    for (seed, draw) in (0..30).zip(DRAWS.iter()) {
+        let varied =
+            (0..8).fold(draw.clone(), |parent, depth| vary(&parent, broker_types::Mark::ALL, seed * 8 + depth));
+        assert_eq!(varied.to_toml().parse::<Scenario>().unwrap(), varied);
+        assert_eq!(varied.expect, draw.expect);
+
+        let mut added = varied.actions().filter(|action| draw.actions().all(|own| own != *action));
+        assert!(added.all(|action| Safety::of(draw).unwrap().permits_action(action, &draw.cluster)), "{seed}");
+    }
+}
+
+/// Idle nodes, and the records of an idle controller, cost more than the clients do.
+#[test]
+fn most_draws_are_light() {
+    let node_seconds = DRAWS.iter().map(|draw| draw.cluster.node_ids().count() as u64 * draw.run.duration.0.as_secs());
+    assert!(node_seconds.sum::<u64>() < 170 * DRAWS.len() as u64);
+    let is_quiet = |draw: &&Scenario| {
+        draw.cluster.config.get(cleanup::IDLE_INTERVAL).is_some_and(|value| value.to_string() == "0")
+    };
+    assert!((DRAWS.len() * 2 / 3..DRAWS.len() * 9 / 10).contains(&DRAWS.iter().filter(is_quiet).count()));
+}

@@ -8,13 +8,13 @@ use scenarios_file::{Action, AlterConfig, Config, Heal, STORE_ACTIONS, Scenario,
 use scenarios_runner::partition_rules::may_be_compacted;
 use std::time::Duration;
 
-/// The share of draws with a store, in percent.
-const CHANCE: u64 = 25;
+/// The share of mixed draws with a store, in percent.
+pub(super) const CHANCE: u64 = 25;
 const TIERED: &str = "remote.storage.enable";
 
 pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, is_calm: bool) {
     // No follower can be rebuilt while `__remote_log_metadata` lacks its brokers.
-    if !dice.percent(CHANCE) || scenario.run.heal != Heal::All {
+    if scenario.run.heal != Heal::All {
         return;
     }
     let run = scenario.run.duration.0.as_millis() as u64;
@@ -59,9 +59,7 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, is_c
 fn mistype_store(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
     let run = scenario.run.duration.0.as_millis() as u64;
     let head = format!("required = false\nat = '{}ms'", dice.between(run / 4, run * 3 / 4));
-    if let Some(word) = grammar::steps().into_iter().find(|word| word.name == "reconfigure") {
-        faults::add_fault(scenario, word, &head, &[("change", "store".into())], dice, safety);
-    }
+    faults::add_fault(scenario, grammar::step("reconfigure"), &head, &[("change", "store".into())], dice, safety);
 }
 
 /// They fall behind the local retention, and then read from both tiers.

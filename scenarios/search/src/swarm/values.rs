@@ -60,6 +60,7 @@ impl<'a> Values<'a> {
             "for" | "down" | "protocol" | "members" | "api" => 90,
             "metadata-max-age" | "request-timeout" | "delivery-timeout" | "retries" | "auto-offset-reset" => 20,
             "poll-pause" => 10,
+            "timestamp-age" | "heartbeat-interval" | "batch-bytes" => 25,
             "quota" => 25,
             _ => 45,
         };
@@ -149,6 +150,8 @@ impl<'a> Values<'a> {
         let (least, most) = match (field.name, default.map(|range| range.max.0.as_millis() as u64)) {
             ("every", _) => (run / 32, run / 2),
             ("poll-pause", _) => (500, 8000),
+            ("timestamp-age", _) => (10, 4000),
+            ("heartbeat-interval", _) => (200, 5000),
             ("fetch-max-wait", _) => (100, 3000),
             ("metadata-max-age", _) => (300, 3000),
             ("request-timeout", _) => (1000, 30_000),

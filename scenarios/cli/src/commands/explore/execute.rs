@@ -2,6 +2,7 @@
 
 use super::status::Status;
 use crate::cli::Common;
+use crate::commands::corpus::variants_folder;
 use crate::commands::progress;
 use scenarios_search::explore::{Executor, Plan, Record, Summary, in_parallel};
 use std::collections::BTreeSet;
@@ -24,6 +25,8 @@ pub(crate) struct Execution {
     /// Each run must end before the campaign does, or its command would stay.
     pub(crate) is_in_real_time: bool,
     pub(crate) prints_problems: bool,
+    /// The `--out` for the files of variants.
+    pub(crate) out: Option<std::path::PathBuf>,
 }
 
 /// The exit code for the signal that has arrived.
@@ -40,6 +43,7 @@ impl Execution {
             has_enough: |_| false,
             is_in_real_time: false,
             prints_problems: true,
+            out: None,
         }
     }
 
@@ -76,7 +80,9 @@ impl Execution {
                         print_problem(&record, summary);
                     }
                     summary.add(&record);
-                    result = store(&record);
+                    result = record
+                        .save_file(summary, variants_folder(execution.out.as_deref()))
+                        .and_then(|()| store(&record));
                 }
                 Ok(None) | Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => break,

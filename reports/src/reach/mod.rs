@@ -1,0 +1,137 @@
+//! What runs have reached. A *signal* is one thing that can happen in a run: a mark, a pair of marks, an error of one API, a change
+//! from one state to another, a fault with an effect, or an assertion of an application that has held.
+
+mod campaign;
+mod page;
+
+pub use campaign::Reach;
+pub(crate) use page::section;
+
+use crate::guests::ASSERTION;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::collections::BTreeSet;
+use std::fmt::Write;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+/// The part of Kafka that a signal belongs to. Corpora and shards store these numbers.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub enum Feature {
+    Replication,
+    Quorum,
+    Storage,
+    Groups,
+    Transactions,
+    ShareGroups,
+    StreamsGroups,
+    TieredStorage,
+    Administration,
+    Faults,
+    Pairs,
+    Application,
+}
+
+/// Each feature with its name, and with parts of the names of its marks, facts and APIs. The first match counts.
+const FEATURES: [(Feature, &str, &str); 12] = [
+    (Feature::ShareGroups, "share groups", "Share share- redelivered lock-expired delivery-limit"),
+    (Feature::StreamsGroups, "streams groups", "Streams standby"),
+    (Feature::TieredStorage, "tiered storage", "Remote Offloaded Rebuilt remote- -store segment-copied"),
+    (Feature::Transactions, "transactions", "Transaction Txn Producer transaction- producer-"),
+    (
+        Feature::Groups,
+        "consumer groups",
+        "Group Member Coordinator Heartbeat OffsetCommit OffsetFetch OffsetDelete coordinator- rebalance offset-expired",
+    ),
+    (Feature::Quorum, "metadata quorum", "Quorum Snapshot Voter quorum- controller- snapshot- voters-"),
+    (
+        Feature::Storage,
+        "logs and directories",
+        "Log Dir Segments Cleaned Expired Replica torn- log-dir log-cleaned segments- replica-",
+    ),
+    (
+        Feature::Administration,
+        "administration",
+        "Topic Config Acls Quotas Scram Feature Cluster CreatePartitions topic-",
+    ),
+    (Feature::Replication, "replication", ""),
+    (Feature::Faults, "faults", ""),
+    (Feature::Pairs, "pairs of marks", ""),
+    (Feature::Application, "application", ""),
+];
+
+impl Feature {
+    /// That of a mark, a fact or an API.
+    #[must_use]
+    pub fn of(name: &str) -> Feature {
+        let found = FEATURES.iter().find(|(.., parts)| parts.split_whitespace().any(|part| name.contains(part)));
+        found.map_or(Feature::Replication, |(feature, ..)| *feature)
+    }
+}
+
+/// The number of a feature, and the hash of a name. So it is the same in each build.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Signal(u32);
+
+const HASH_BITS: u32 = 27;
+
+impl Signal {
+    #[must_use]
+    pub fn new(feature: Feature, name: &[&str]) -> Self {
+        let hash = name.iter().fold(0, |hash, part| xxh3_64_with_seed(part.as_bytes(), hash));
+        Signal((feature as u32) << HASH_BITS | (hash >> (u64::BITS - HASH_BITS)) as u32)
+    }
+
+    /// The marks of a report include the assertions of its application.
+    #[must_use]
+    pub fn of_mark(name: &str) -> Self {
+        Signal::new(if name.starts_with(ASSERTION) { Feature::Application } else { Feature::of(name) }, &[name])
+    }
+
+    /// `None` for a feature of a later build.
+    #[must_use]
+    pub fn feature(self) -> Option<Feature> {
+        FEATURES.iter().map(|(feature, ..)| *feature).find(|feature| *feature as u32 == self.0 >> HASH_BITS)
+    }
+}
+
+/// Those of one run. They are stored as one string, with eight hex digits for each.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Signals(Box<[Signal]>);
+
+impl Signals {
+    pub fn iter(&self) -> impl Iterator<Item = Signal> {
+        self.0.iter().copied()
+    }
+
+    #[must_use]
+    pub fn contains(&self, signal: Signal) -> bool {
+        self.0.binary_search(&signal).is_ok()
+    }
+}
+
+impl FromIterator<Signal> for Signals {
+    fn from_iter<T: IntoIterator<Item = Signal>>(signals: T) -> Self {
+        let mut sorted = BTreeSet::new();
+        sorted.extend(signals);
+        Signals(sorted.into_iter().collect())
+    }
+}
+
+impl Serialize for Signals {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let mut text = String::new();
+        self.iter().for_each(|signal| _ = write!(text, "{:08x}", signal.0));
+        text.serialize(to)
+    }
+}
+
+impl<'a> Deserialize<'a> for Signals {
+    fn deserialize<D: Deserializer<'a>>(from: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(from)?;
+        let signals =
+            (0..text.len()).step_by(8).map(|at| u32::from_str_radix(text.get(at..at + 8)?, 16).ok().map(Signal));
+        signals
+            .collect::<Option<_>>()
+            .ok_or_else(|| serde::de::Error::custom("expected eight hex digits for each signal"))
+    }
+}
