@@ -45,6 +45,10 @@ class Pipeline:
             git(folder, "clone", "-q", self.repository, ".")
         return folder
 
+    def cache(self, folder: Path, paths: list[str]) -> None:
+        for path in paths:
+            copy(folder / path, self.work / "cache" / path)
+
     def run(self, folder, script, may_fail, **variables):
         if sys.argv[1:] and "cargo install" in script:
             variables["PROGRAM"] = Path(sys.argv[1]).resolve()
@@ -71,6 +75,8 @@ def github(pipeline, recipe):
                     goes_on = pipeline.run(folder, step["run"], step.get("continue-on-error"), GITHUB_RUN_NUMBER=7)
                 elif "upload-artifact" in action:
                     copy(folder / given["path"], pipeline.store / given["name"])
+                elif "cache/save" in action:
+                    pipeline.cache(folder, [given["path"]])
                 elif "pattern" in given:
                     for artifact in pipeline.store.glob(given["pattern"]):
                         copy(artifact, folder / given["path"] / artifact.name)
@@ -86,6 +92,7 @@ def gitlab(pipeline, recipe):
             variables = {"CI_PIPELINE_IID": 7, "CI_NODE_INDEX": number, "CI_NODE_TOTAL": len(folders)}
             pipeline.run(folder, "\n".join(job["script"]), job.get("allow_failure"), **variables)
         for folder in folders:
+            pipeline.cache(folder, job.get("cache", {}).get("paths", []))
             for path in job["artifacts"]["paths"]:
                 copy(folder / path, pipeline.store / path)
 
@@ -97,6 +104,7 @@ def buildkite(pipeline, recipe):
             folder, script = pipeline.job(), AGENT + "\n".join(job["commands"])
             variables = {"BUILDKITE_PARALLEL_JOB": index, "BUILDKITE_PARALLEL_JOB_COUNT": count}
             pipeline.run(folder, script, job.get("soft_fail"), BUILDKITE_BUILD_NUMBER=7, **variables)
+            pipeline.cache(folder, job.get("cache", {}).get("paths", []))
             copy(folder / path, pipeline.store / path)
 
 
@@ -111,6 +119,7 @@ def main():
                 assert pipeline.is_green == passes == (not failures), (name, scenario, failures)
                 assert all("--seed" in text for text in failures), failures
                 assert list(report.glob("campaign-*.html")) and list(report.glob("*/report.html")), name
+                assert list(Path(work).glob("cache/corpus/kept-*.toml")), name
                 print(f"ok   {name} with {scenario}", flush=True)
 
 

@@ -29,3 +29,14 @@ steps:
       - buildkite-agent artifact download 'results/*' . && mkdir report
       - kafka-trial/bin/trial merge results --out report --format junit > report/junit.xml
     artifact_paths: report/**/*
+
+  # Drawn scenarios. The corpus keeps what they have learned. Add `--config server.properties` to test your settings.
+  - key: search
+    depends_on: install
+    timeout_in_minutes: 90
+    # This is a cache volume of hosted agents. On your own agents, give --corpus a folder outside the checkout.
+    cache: { paths: [corpus] }
+    commands:
+      - buildkite-agent artifact download 'kafka-trial/bin/*' . && chmod +x kafka-trial/bin/trial
+      - kafka-trial/bin/trial explore --swarm --corpus corpus --seeds "$SEEDS" --campaign "$BUILDKITE_BUILD_NUMBER" --out search
+    artifact_paths: search/**/*

@@ -60,3 +60,23 @@ jobs:
       - uses: actions/upload-artifact@v4
         if: always()
         with: { name: report, path: report }
+
+  # Drawn scenarios. The corpus keeps what they have learned. Add `--config server.properties` to test your settings.
+  search:
+    needs: install
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with: { name: trial, path: kafka-trial/bin }
+      - uses: actions/cache/restore@v4
+        with: { path: corpus, key: "corpus-${{ github.run_id }}", restore-keys: corpus- }
+      - run: chmod +x kafka-trial/bin/trial
+      - run: kafka-trial/bin/trial explore --swarm --corpus corpus --seeds "$SEEDS" --campaign "$GITHUB_RUN_NUMBER" --out search --format github
+      - uses: actions/cache/save@v4
+        if: always()
+        with: { path: corpus, key: "corpus-${{ github.run_id }}" }
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with: { name: search, path: search }

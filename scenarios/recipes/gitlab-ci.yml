@@ -36,3 +36,16 @@ merge:
     reports:
       junit: report/junit.xml
     paths: [report]
+
+# Drawn scenarios. The corpus keeps what they have learned. Add `--config server.properties` to test your settings.
+search:
+  image: rust:1
+  needs: [install-trial]
+  timeout: 90m
+  variables: { SEEDS: "2000" }
+  cache: { key: corpus, paths: [corpus], when: always }
+  script:
+    - kafka-trial/bin/trial explore --swarm --corpus corpus --seeds "$SEEDS" --campaign "$CI_PIPELINE_IID" --out search
+  artifacts:
+    when: always
+    paths: [search]
