@@ -1,6 +1,7 @@
 //! Does one run without writing any file, and prints its verdict. `cargo xtask mutants` uses it.
 //!
-//! `one_run FILE SEED` runs a scenario file, and `one_run CAMPAIGN K` run K of a campaign of the swarm.
+//! `one_run SCENARIO SEED` runs a file, a scenario of the catalog or `swarm`, and
+//! `one_run CAMPAIGN K` run K of a campaign of the swarm.
 
 use scenarios::run::{Options, run};
 use std::collections::BTreeSet;
@@ -16,7 +17,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         let seed = scenarios::explore::seed_of(campaign, number.parse()?);
         (scenarios::swarm::draw(seed), seed)
     } else {
-        (std::fs::read_to_string(what)?.parse()?, number.parse()?)
+        let seed = scenarios::file::parse_seed(number).ok_or("invalid seed")?;
+        match scenarios::file::find(what) {
+            Some(loaded) => (loaded.scenario, seed),
+            None if what == scenarios::swarm::NAME => (scenarios::swarm::draw(seed), seed),
+            None => (std::fs::read_to_string(what)?.parse()?, seed),
+        }
     };
     let report = run(&scenario, seed, &Options { without_observations: true, ..Options::default() });
     let checks: BTreeSet<&str> = report.violations.iter().map(|violation| violation.check.as_str()).collect();
@@ -25,6 +31,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     } else {
         println!("{:?} {}, seed {seed:016x}", report.verdict, Vec::from_iter(checks).join(", "));
     }
+    println!("{:032x}", report.fingerprint);
     report.violations.iter().take(1).flat_map(|first| &first.evidence).for_each(|line| eprintln!("{line}"));
     Ok(())
 }

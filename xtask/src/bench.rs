@@ -26,7 +26,7 @@ pub(crate) struct BenchArgs {
     #[arg(long, default_value_t = ROUNDS, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
     /// What to measure
-    #[arg(long, value_delimiter = ',', default_value = "bench,run,catalog,swarm,instructions,idle")]
+    #[arg(long, value_delimiter = ',', default_value = "bench,run,catalog,swarm,draws,instructions,idle")]
     parts: Vec<Part>,
     /// Runs only every Nth scenario of the catalog
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
@@ -46,7 +46,9 @@ enum Part {
     Catalog,
     /// 200 draws of the commit's swarm, saved as files
     Swarm,
-    /// The instructions of leader-crash, if valgrind is installed
+    /// 200 draws of each build's own swarm, with the time for drawing them
+    Draws,
+    /// The instructions of leader-crash and of ten draws, if valgrind is installed
     Instructions,
     /// The rate of acks=all beside idle partitions
     Idle,
@@ -63,6 +65,7 @@ const FIGURES: &[(&str, &str)] = &[
 /// The number of scenarios that a build runs in one turn.
 const TURN: usize = 10;
 const DRAWS: u32 = 200;
+const COUNTED_DRAWS: u32 = 10;
 const ROUNDS: u32 = 3;
 const IDLE_PARTITIONS: u32 = 5000;
 
@@ -86,6 +89,7 @@ pub(crate) fn bench(root: &Path, args: &BenchArgs) -> Result<()> {
             Part::Run => (0..args.rounds).try_for_each(|_| short_and_long(&baseline, &builds, &mut table)),
             Part::Catalog => catalog(&baseline, args.every, &builds, &mut table),
             Part::Swarm => swarm(&builds, &mut table),
+            Part::Draws => own_draws(&builds, &mut table),
             Part::Instructions => instructions(&baseline, &builds, &mut table),
             Part::Idle => idle(args.idle_partitions, &builds, &mut table),
         });
@@ -194,18 +198,50 @@ fn swarm(builds: &[Build], table: &mut Table) -> Result<()> {
     Ok(())
 }
 
+fn own_draws(builds: &[Build], table: &mut Table) -> Result<()> {
+    if !builds[0].has_flag("explore", "--swarm")? {
+        return Ok(());
+    }
+    let (mut totals, seeds) = (vec![0.0; builds.len()], TURN.to_string());
+    for campaign in (0..DRAWS as usize / TURN).map(|campaign| campaign.to_string()) {
+        let args = ["explore", "--swarm", "--jobs", "1", "--no-shrink", "--seeds", &seeds, "--campaign", &campaign];
+        for (build, seconds) in builds.iter().zip(&mut totals) {
+            *seconds += build.run(&[], &args)?.cpu_seconds;
+        }
+    }
+    for (column, seconds) in totals.into_iter().enumerate() {
+        table.add("its own draws per CPU-hour", column, f64::from(DRAWS) * 3600.0 / seconds);
+    }
+    Ok(())
+}
+
 fn instructions(baseline: &Baseline, builds: &[Build], table: &mut Table) -> Result<()> {
     if !is_installed("valgrind") {
         eprintln!("    instructions were NOT counted: install valgrind");
         return Ok(());
     }
-    let file = baseline.leader_crash(1)?;
+    let mut loads = vec![("leader-crash".to_owned(), vec![baseline.leader_crash(1)?])];
+    if builds[0].has_flag("explore", "--swarm")? {
+        let files = (1..=COUNTED_DRAWS).map(|seed| builds[0].save_draw(seed)).collect::<Result<_>>()?;
+        loads.push((format!("{COUNTED_DRAWS} draws of the swarm"), files));
+    }
+
     let valgrind = ["valgrind", "--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=instructions"];
-    for (column, build) in builds.iter().enumerate() {
-        build.run(&valgrind, &["run", &file, "--seed", "42"])?.passed()?;
-        let counts = build.read("instructions")?;
-        let total = counts.lines().find_map(|line| line.strip_prefix("summary:")).context("valgrind wrote no total")?;
-        table.add("leader-crash, million instructions", column, total.trim().parse::<f64>()? / 1e6);
+    for (index, (name, files)) in loads.iter().enumerate() {
+        for (column, build) in builds.iter().enumerate() {
+            let mut total = 0.0;
+            for file in files {
+                // A draw has its seed, and may be inconclusive.
+                match index {
+                    0 => build.run(&valgrind, &["run", file, "--seed", "42"])?.passed()?,
+                    _ => build.run(&valgrind, &["run", file, "--no-files"])?,
+                };
+                let counts = build.read("instructions")?;
+                let count = counts.lines().find_map(|line| line.strip_prefix("summary:"));
+                total += count.context("valgrind wrote no total")?.trim().parse::<f64>()?;
+            }
+            table.add(&format!("{name}, million instructions"), column, total / 1e6);
+        }
     }
     Ok(())
 }

@@ -19,7 +19,7 @@ pub(crate) struct MuseumArgs {
     #[arg(long)]
     clean_seeds: Option<u64>,
     /// Maximum number of runs in which the swarm must find 90 % of the bugs without a scenario. 0 skips this search
-    #[arg(long, default_value_t = 300)]
+    #[arg(long, default_value_t = 1000)]
     swarm_runs: u64,
 }
 

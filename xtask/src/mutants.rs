@@ -1,19 +1,22 @@
 //! `cargo xtask mutants`: how many mechanical mutations of the broker the swarm finds. docs/MUTANTS.md has the method.
 
+mod campaign;
 mod scratch;
 mod sites;
 #[cfg(test)]
 mod switch;
 
+use crate::bench::Baseline;
 use crate::run::{command, target_dir};
 use anyhow::{Context, Result, ensure};
+use campaign::{Campaign, Run, Search};
 use clap::{Args, value_parser};
 use sites::Mutation;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The mutations of one round, of which some do not compile or fail the plain run.
 const CANDIDATES: usize = 120;
@@ -21,6 +24,8 @@ const CANDIDATES: usize = 120;
 const SLOWDOWN: u32 = 20;
 const SPARE_TIME: Duration = Duration::from_secs(20);
 const MAX_MEMORY: u64 = 8 << 30;
+/// The draws of this release are the unit of CPU time, so that a rate does not depend on the machine.
+const YARDSTICK: &str = "7e3fd76";
 
 #[derive(Args, Debug)]
 pub(crate) struct MutantsArgs {
@@ -30,9 +35,21 @@ pub(crate) struct MutantsArgs {
     /// The number of mutations
     #[arg(long, default_value_t = 60, value_parser = value_parser!(u8).range(1..=60))]
     count: u8,
-    /// The number of the swarm's runs for each
+    /// Each mutation gets the CPU time of this many draws of the release 7e3fd76
     #[arg(long, default_value_t = 300, value_parser = value_parser!(u16).range(1..))]
     runs: u16,
+    /// Gives it this CPU time instead, so that the release is not built
+    #[arg(long, value_name = "N", conflicts_with = "runs", value_parser = value_parser!(u64).range(1..))]
+    cpu_seconds: Option<u64>,
+    /// Starts the search from a copy of this corpus. Default: an empty one
+    #[arg(long, value_name = "DIR")]
+    corpus: Option<PathBuf>,
+    /// Uses no corpus
+    #[arg(long, conflicts_with = "corpus")]
+    blind: bool,
+    /// Tries only these of the round's mutations, by their ids
+    #[arg(long, value_name = "ID", value_delimiter = ',')]
+    only: Vec<String>,
     /// Also tries these mutations, by the ids of an earlier result. They do not count for the rate
     #[arg(long, value_name = "ID", value_delimiter = ',')]
     also: Vec<String>,
@@ -41,55 +58,52 @@ pub(crate) struct MutantsArgs {
     jobs: Option<NonZero<usize>>,
 }
 
-/// One run of the scratch build.
-struct Run {
-    /// The arguments of `one_run`.
-    args: [String; 2],
-    took: Duration,
-    /// What `one_run` and the switch have printed.
-    lines: BTreeSet<String>,
+/// What a mutation does to one run.
+#[derive(PartialEq, Eq)]
+enum Effect {
+    None,
+    /// The run has another trace, but no violation.
+    Changes,
     /// The failed checks, or how the process ended without a verdict.
-    failure: Option<String>,
+    Fails(String),
 }
 
+/// The scratch build of `trial`.
 struct Runner(PathBuf);
 
 impl Runner {
-    #[expect(clippy::disallowed_methods, reason = "this program does not run in a simulated world")]
-    fn run(&self, args: [String; 2], mutation: Option<usize>, cpu: Duration) -> Result<Run> {
-        let (mut limited, started) = (command("prlimit"), Instant::now());
+    fn effect(&self, mutation: Option<usize>, run: &Run) -> Result<Effect> {
+        let (mut limited, cpu) = (command("prlimit"), run.took * SLOWDOWN + SPARE_TIME);
         limited.args([format!("--cpu={}", cpu.as_secs()), format!("--data={MAX_MEMORY}"), "--core=0".to_owned()]);
-        limited.arg(&self.0).args(&args).env("MUTANT", mutation.map(|number| number.to_string()).unwrap_or_default());
+        limited.arg(self.0.with_file_name("examples/one_run")).args([&run.scenario, &run.seed]);
+        limited.env("MUTANT", mutation.map(|number| number.to_string()).unwrap_or_default());
         let output = limited.output().context("cannot run prlimit: install util-linux")?;
-        let lines: BTreeSet<_> = String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect();
-        let checks = lines.iter().find_map(|line| line.strip_prefix("Violation ")).map(str::to_owned);
-        let failure = if output.status.success() { checks } else { Some(format!("no verdict, {}", output.status)) };
-        Ok(Run { args, took: started.elapsed(), lines, failure })
-    }
 
-    fn baseline(&self, args: [String; 2]) -> Result<Run> {
-        self.run(args, None, Duration::from_secs(600))
-    }
-
-    fn failure_with(&self, number: usize, baseline: &Run) -> Result<Option<String>> {
-        Ok(self.run(baseline.args.clone(), Some(number), baseline.took * SLOWDOWN + SPARE_TIME)?.failure)
+        let printed = String::from_utf8_lossy(&output.stdout);
+        Ok(match printed.lines().find_map(|line| line.strip_prefix("Violation ")) {
+            _ if !output.status.success() => Effect::Fails(format!("no verdict, {}", output.status)),
+            Some(checks) => Effect::Fails(checks.to_owned()),
+            None if printed.starts_with("Pass") && printed.contains(&run.fingerprint) => Effect::None,
+            None => Effect::Changes,
+        })
     }
 
     /// Returns whether the mutation was found, and a description.
-    fn hunt(&self, number: usize, baselines: &[Run]) -> Result<(bool, String)> {
-        let with = |word: &str| -> Vec<&Run> {
-            baselines.iter().filter(|run| run.lines.contains(&format!("{word} {number}"))).collect()
-        };
-        let reaching = with("reached");
-        for baseline in &reaching {
-            if let Some(failure) = self.failure_with(number, baseline)? {
-                return Ok((true, format!("found: {failure}")));
+    fn hunt(&self, number: usize, campaign: &Campaign) -> Result<(bool, String)> {
+        let (reaching, mut changed) = (campaign.runs_that("reached", number), 0);
+        for (tries, run) in (1..).zip(&reaching) {
+            match self.effect(Some(number), run)? {
+                Effect::Fails(how) => {
+                    return Ok((true, format!("found by run {tries} of the {} that reach it: {how}", reaching.len())));
+                }
+                Effect::Changes => changed += 1,
+                Effect::None => {}
             }
         }
-        Ok(match (reaching.len(), with("executed").len()) {
+        Ok(match (reaching.len(), campaign.runs_that("executed", number).len()) {
             (0, 0) => (false, "missed: never executed".to_owned()),
             (0, _) => (false, "missed: never another result".to_owned()),
-            (runs, _) => (false, format!("missed: reached in {runs} runs")),
+            (runs, _) => (false, format!("missed: reached in {runs} runs, of which {changed} had another fingerprint")),
         })
     }
 }
@@ -133,28 +147,32 @@ pub(crate) fn mutants(root: &Path, args: &MutantsArgs) -> Result<()> {
     eprintln!("==> building {} of {} mutations", drawn.len(), all.len());
     let runner = Runner(sources.build(&folder, &mut drawn)?);
 
-    let plain =
-        runner.baseline([folder.join("source/xtask/src/mutants/plain.toml").display().to_string(), "1".to_owned()])?;
-    ensure!(plain.lines.contains("Pass"), "the plain run does not pass without a mutation");
+    let scenario = folder.join("source/xtask/src/mutants/plain.toml").display().to_string();
+    let plain = Run { scenario, seed: "1".to_owned(), took: Duration::from_secs(1), fingerprint: String::new() };
+    ensure!(runner.effect(None, &plain)? == Effect::None, "the plain run does not pass without a mutation");
     let (mut chosen, mut obvious) = (Vec::new(), 0);
     for number in drawn.range(..CANDIDATES).map(|(number, _)| *number) {
         if chosen.len() < usize::from(args.count) {
-            if runner.failure_with(number, &plain)?.is_some() { obvious += 1 } else { chosen.push(number) }
+            if let Effect::Fails(_) = runner.effect(Some(number), &plain)? { obvious += 1 } else { chosen.push(number) }
         }
     }
+    if let Some(id) = args.only.iter().find(|id| chosen.iter().all(|number| drawn[number].id() != **id)) {
+        anyhow::bail!("this round has no mutation `{id}`");
+    }
+    chosen.retain(|number| args.only.is_empty() || args.only.contains(&drawn[number].id()));
     let count = chosen.len();
     chosen.extend(drawn.range(CANDIDATES..).map(|(number, _)| *number));
 
-    eprintln!("==> {} runs without a mutation", args.runs);
-    let runs: Vec<u16> = (0..args.runs).collect();
-    let mut baselines = in_parallel(jobs, &runs, |run| runner.baseline([args.round.to_string(), run.to_string()]))?;
-    for run in baselines.extract_if(.., |run| run.failure.is_some()) {
-        println!("Run {} fails without a mutation, and is left out: {}", run.args[1], run.failure.unwrap_or_default());
-    }
-    // Any of the runs may find it, so the cheap ones come first.
-    baselines.sort_by_key(|run| run.took);
+    let cpu = match args.cpu_seconds {
+        Some(seconds) => Duration::from_secs(seconds),
+        None => Baseline::check_out(root, YARDSTICK)?.time_of_draws(args.runs, jobs)?,
+    };
+    eprintln!("==> a campaign of {} CPU-seconds without a mutation", cpu.as_secs());
+    let search = Search { number: args.round, cpu, jobs, is_blind: args.blind, corpus: args.corpus.as_deref() };
+    let campaign = Campaign::run(&runner.0, &folder.join("campaign"), &search)?;
+
     let results = in_parallel(jobs, &chosen, |number| {
-        let ((is_found, result), mutation) = (runner.hunt(*number, &baselines)?, &drawn[number]);
+        let ((is_found, result), mutation) = (runner.hunt(*number, &campaign)?, &drawn[number]);
         let Mutation { file, line, description, .. } = mutation;
         println!("{} MUTANT={number} {file}:{line} {description}\n    {result}", mutation.id());
         Ok(is_found && *number < CANDIDATES)

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const MUTATED: [&str; 3] = ["broker/core/src/", "broker/node/src/storage/", "broker/node/src/drivers/"];
+const MUTATED: [&str; 4] =
+    ["broker/core/src/", "broker/node/src/remote/", "broker/node/src/storage/", "broker/node/src/drivers/"];
 const OF_TESTS: [&str; 4] = ["tests", "simulation.rs", "fuzz.rs", "hosted/properties.rs"];
 
 /// The content of each file of the working tree.
@@ -57,16 +58,17 @@ impl Sources {
         Ok(())
     }
 
-    /// Builds the example `one_run`, and returns its path. Removes the mutations that do not compile.
+    /// Builds `trial` and the example `one_run`, and returns the path of the first. Removes the mutations that do not compile.
     pub(super) fn build(&self, folder: &Path, drawn: &mut BTreeMap<usize, Mutation>) -> Result<PathBuf> {
         let (source, target) = (folder.join("source"), folder.join("build"));
         loop {
             self.write(&source, drawn)?;
-            let mut build = cargo(&source, &["build", "--release", "-p", "scenarios", "--example", "one_run"]);
+            let mut build =
+                cargo(&source, &["build", "--release", "-p", "scenarios", "--bin", "trial", "--example", "one_run"]);
             build.args(["--message-format", "json", "--target-dir"]).arg(&target);
             let (code, output) = code_and_output_of(build)?;
             if code == 0 {
-                return Ok(target.join("release/examples/one_run"));
+                return Ok(target.join("release/trial"));
             }
             let (before, mut errors) = (drawn.len(), String::new());
             let lines = output.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
