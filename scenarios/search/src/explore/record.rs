@@ -1,6 +1,6 @@
 //! What a campaign keeps of a run. Workers send it, and the files of shards store it.
 
-use super::{Done, Ending, VariantFile};
+use super::{Done, Ending};
 use crate::rerun::{Compared, OtherRun};
 use checker::Verdict;
 use reports::RunReport;
@@ -67,6 +67,14 @@ pub struct Record {
     /// What a gate has decided about them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) decisions: BTreeMap<String, Decision>,
+}
+
+/// The scenario of a run that no seed draws again, because it came from a corpus.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct VariantFile {
+    pub text: String,
+    /// What comes before and after the file in the command of its run. A merge moves the file.
+    pub(super) command: (String, String),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

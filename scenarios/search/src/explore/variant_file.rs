@@ -1,18 +1,10 @@
-//! The scenario of a run that no seed draws again, because it came from a corpus.
+//! Saves the scenario of a variant where the command of its run expects it.
 
-use super::{Record, Summary};
+use super::{Record, Summary, VariantFile};
 use scenarios_program::shell::quote_path;
 use scenarios_spec::RunSpec;
-use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::{Path, PathBuf};
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct VariantFile {
-    pub text: String,
-    /// What comes before and after the file in the command of its run. A merge moves the file.
-    command: (String, String),
-}
 
 impl VariantFile {
     pub(crate) fn of(spec: &RunSpec) -> Self {
