@@ -104,6 +104,14 @@ impl WhiteBox {
         }
     }
 
+    /// `node` may have served a cleaned segment from `since` on, although its files show that only now. Call this before the fact.
+    #[doc(hidden)]
+    pub fn cleaned_since(&mut self, since: SimTime, node: NodeId, fact: &Cleaned) {
+        if let Some(replica) = self.partitions.get(fact.partition).lineage.find_mut(node) {
+            replica.compacted(since, fact.until);
+        }
+    }
+
     /// A cleaner has rewritten segments that cannot be read, so any of their records may be gone.
     pub fn rewritten_unseen(&mut self, at: SimTime, fact: &Cleaned) {
         self.findings.lacks_evidence(CLEANED_RECORDS);

@@ -49,6 +49,8 @@ pub(super) struct Replica {
     gap_end: Option<Offset>,
     /// A log cleaner has worked in its folder.
     is_cleaned: bool,
+    /// The base of the segment that it wrote last, and when. A broker can serve that file before a slow disk has renamed it.
+    cleaner_wrote: Option<(Offset, checker::SimTime)>,
 }
 
 impl Replica {
@@ -67,6 +69,7 @@ impl Replica {
             fetching: BTreeSet::new(),
             gap_end: None,
             is_cleaned: false,
+            cleaner_wrote: None,
         }
     }
 
@@ -154,6 +157,10 @@ impl Deriver {
         let Some(folder) = self.folder(&key) else { return self.removed(&key) };
         let partition = self.identify(&key, &folder)?;
         self.replica(&key).is_cleaned |= is_cleaning;
+        if let Some(base) = file.strip_suffix(".log.cleaned").filter(|_| folder.disk.len(path).is_some()) {
+            self.replica(&key).cleaner_wrote = Some((Offset(base.parse().ok()?), moment(self.world.now())));
+        }
+
         if !self.replica(&key).is_open && is_segment {
             self.follow_recovery(&key, &folder);
         }
@@ -196,8 +203,11 @@ impl Deriver {
         self.process(key.0)?.unopened.remove(&key.1);
         let partition = self.replicas.get(key)?.partition;
         let registration = self.image.partition(partition);
-        // Between two renames, a log that moves is in no directory.
-        if self.log_dirs > 1 && registration.is_some_and(|known| known.replicas.contains(&key.0)) {
+        // Between two renames, a log that moves is in no directory. A replica that is being added again may remove its former log.
+        let is_copy = |path: &str| path.contains(&format!("/{}.", key.1)) && path.contains("-future/");
+        let has_copy = || self.world.disk_snapshot(self.hosts[&key.0]).files().any(|(path, _)| is_copy(path));
+        let assigned = registration.filter(|known| self.log_dirs > 1 && known.replicas.contains(&key.0));
+        if assigned.is_some_and(|known| !known.adding.contains(&key.0) || has_copy()) {
             return None;
         }
         // A broker may start an empty log again, for example if its folder does not name the topic yet.
@@ -407,15 +417,16 @@ impl Deriver {
 
     /// Reports the segments that lack batches of the `former` log.
     fn report_cleaning(&self, key: &Key, former: &Log) {
-        let Replica { partition, ref log, .. } = self.replicas[key];
+        let Replica { partition, ref log, cleaner_wrote, .. } = self.replicas[key];
         let active = log.segments.last().map_or(Offset::ZERO, |last| last.base);
         for pair in log.segments.windows(2) {
             let (from, until) = (pair[0].base, pair[1].base);
             if former.from(from).take_while(|batch| batch.summary().base_offset < until).all(|batch| log.has(batch)) {
                 continue;
             }
-            let (fact, at) =
-                (Cleaned { partition, from, until, active, decided: self.decided(key.0) }, moment(self.world.now()));
+            let fact = Cleaned { partition, from, until, active, decided: self.decided(key.0) };
+            let at = cleaner_wrote.filter(|(base, _)| *base == from).map_or(moment(self.world.now()), |(_, at)| at);
+            self.shared.judge(|judge| judge.cleaned_since(at, key.0, &fact));
             self.report(key.0, fact);
             self.shared.judge(|judge| match pair[0].batches.iter().map(stored).collect::<Option<Vec<_>>>() {
                 Some(kept) => judge.records_removed(at, &fact, &kept),
