@@ -233,6 +233,9 @@ pub struct ProgressLimits {
     /// For writes, commits and transactions.
     pub request: Duration,
     pub rebalance: Duration,
+    /// Until a coordinator has aborted a transaction that its producer has given up.
+    #[serde(default)]
+    pub open_transaction: Duration,
     /// The spans in which no fault was active, and the effects of earlier ones were over.
     pub calm: Vec<(SimTime, SimTime)>,
 }

@@ -115,6 +115,17 @@ fn rebalances<'a>(index: &Index<'a>, ctx: &Context) -> Vec<Wait<'a>> {
     all
 }
 
+/// When a transaction has committed offsets of a group, and then had no confirmed end.
+fn held_offsets<'a>(index: &Index<'a>) -> Vec<(Scope<&'a str>, SimTime)> {
+    let open =
+        index.transactions.all.iter().filter(|one| one.end.is_none_or(|end| index.op(end).outcome != Outcome::Ok));
+    let commits = open.flat_map(|one| &one.parts).map(|at| &index.ops[*at as usize]).filter_map(|op| match &op.kind {
+        OpKind::CommitOffsets(commit) => Some((Scope::Group(commit.group.as_str()), op.invoked)),
+        _ => None,
+    });
+    commits.collect()
+}
+
 fn between(from: SimTime, to: SimTime) -> Duration {
     Duration::from_nanos(to.0.saturating_sub(from.0))
 }
@@ -143,8 +154,15 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     let Some(limits) = ctx.progress.as_ref().filter(|_| !ctx.is_from_wire) else { return result };
 
     let of_requests = attempts(index).into_iter().flat_map(|(scope, own)| waits(index, scope, own, limits.request / 4));
+    let held = held_offsets(index);
     for wait in of_requests.chain(rebalances(index, ctx)) {
-        let overlaps = limits.calm.iter().map(|(from, to)| (wait.from.max(*from), wait.to.min(*to)));
+        // A member needs the offsets of its partitions, and gets none while an open transaction has some (KIP-447).
+        let holds = held.iter().filter(|(scope, at)| wait.is_rebalance && *scope == wait.scope && *at < wait.to);
+        let free = holds
+            .map(|(_, at)| SimTime(at.0 + limits.open_transaction.as_nanos() as u64))
+            .fold(wait.from, SimTime::max);
+
+        let overlaps = limits.calm.iter().map(|(from, to)| (free.max(*from), wait.to.min(*to)));
         let Some(calm) = overlaps.filter(|(from, to)| from <= to).max_by_key(|(from, to)| between(*from, *to)) else {
             continue;
         };
@@ -180,11 +198,16 @@ mod tests {
         op(1, from, to, error.map_or(Outcome::Ok, |_| Outcome::Fail), OpKind::CommitOffsets(commit))
     }
 
-    /// Requests have 10 s and rebalances 20 s, and the cluster is calm from 100 s on.
+    /// Requests have 10 s, rebalances 20 s and open transactions 60 s. The cluster is calm from 100 s on.
     fn fails(ops: impl IntoIterator<Item = Op>) -> bool {
-        let [request, rebalance] = [10, 20].map(Duration::from_secs);
+        let [request, rebalance, open_transaction] = [10, 20, 60].map(Duration::from_secs);
         let ctx = Context {
-            progress: Some(crate::ProgressLimits { request, rebalance, calm: vec![(time(100), time(999))] }),
+            progress: Some(crate::ProgressLimits {
+                request,
+                rebalance,
+                open_transaction,
+                calm: vec![(time(100), time(999))],
+            }),
             ..Context::default()
         };
         !check(&Index::new(&History { ops: ops.into_iter().collect() }, &ctx), &ctx).violations.is_empty()
@@ -218,5 +241,9 @@ mod tests {
         let results = [(1, 120), (1, 121), (2, 121)]
             .map(|(session, at)| fails([assign(1, 5), revoke.clone(), assign(session, at)]));
         assert_eq!(results, [false, true, false]);
+
+        let begin = op(1, 89, 89, Outcome::Ok, OpKind::Begin);
+        let held = |at| fails([assign(1, 5), begin.clone(), commit(90, 90, None), revoke.clone(), assign(1, at)]);
+        assert_eq!([170, 171].map(held), [false, true], "an open transaction holds the offsets back until its timeout");
     }
 }

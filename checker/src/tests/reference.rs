@@ -405,6 +405,7 @@ pub(super) fn run(steps: &[Step]) -> (History, Context) {
         conserved_total: Some(bank::TOTAL),
         excuses: Some(BTreeMap::new()),
         progress: Some(crate::ProgressLimits {
+            open_transaction: Default::default(),
             request: std::time::Duration::from_secs(40),
             rebalance: std::time::Duration::from_secs(100),
             calm: vec![(SimTime(0), SimTime(u64::MAX))],

@@ -1,6 +1,6 @@
 //! How long the work of clients may take in a calm cluster.
 
-use crate::time_limits::{longest_session, pace, patience};
+use crate::time_limits::{longest_session, open_transactions, pace, patience};
 use checker::ProgressLimits;
 use scenarios_file::{Action, Scenario};
 use std::time::Duration;
@@ -28,5 +28,5 @@ pub(super) fn limits(scenario: &Scenario) -> Result<ProgressLimits, &'static str
     // A coordinator waits for a silent member, for each join and for the assignment.
     let polls = scenario.memberships().map(|(_, group)| group.max_poll_interval.0 * 2).max().unwrap_or_default();
     let rebalance = longest_session(scenario).unwrap_or_default() + polls + request;
-    Ok(ProgressLimits { request, rebalance, calm: Vec::new() })
+    Ok(ProgressLimits { request, rebalance, open_transaction: open_transactions(scenario), calm: Vec::new() })
 }
