@@ -18,6 +18,8 @@ pub(super) struct Group {
     owners: BTreeMap<TopicIdPartition, Owner>,
     /// The epoch in which it was loaded as given. Compaction may have removed the targets of that epoch.
     given_epoch: Option<i32>,
+    /// Its last generation as a classic group. An upgrade keeps the assignment of that, which no coordinator has computed.
+    classic_epoch: Option<i32>,
     /// It is a streams group.
     pub(super) has_tasks: bool,
 }
@@ -46,6 +48,9 @@ impl Group {
     pub(super) fn changed(&mut self, source: Source<'_>, out: &mut Findings, fact: &GroupChanged) {
         self.check_epochs(source, out, fact);
         self.is_classic = fact.is_classic;
+        if fact.is_classic {
+            self.classic_epoch = Some(self.epoch);
+        }
         match fact.state {
             GroupState::Stable => self.check_stable(source, out, &fact.group),
             // A new group of this name counts from the beginning.
@@ -115,6 +120,7 @@ impl Group {
             let what = || format!("member {member} is in epoch {epoch}, but it was in epoch {} before", former.epoch);
             violation(source, out, GROUP_EPOCH_MONOTONE, group, what);
         }
+        self.follow_replaced_topics(source, fact);
         let owned: Vec<(TopicIdPartition, i32)> = self.owned_since(fact).collect();
         self.owners.retain(|_, owner| owner.member != *member);
         for (partition, since) in &owned {
@@ -131,6 +137,18 @@ impl Group {
             }
         }
         self.members.insert(member.clone(), fact.clone());
+    }
+
+    /// A task names its topic, so a member keeps it when another topic takes that name.
+    fn follow_replaced_topics(&mut self, source: Source<'_>, fact: &MemberChanged) {
+        for id in fact.assigned.iter().chain(&fact.revoking).filter(|_| self.has_tasks) {
+            let name = |id: &TopicIdPartition| (source.ctx.topics.get(&id.topic), id.partition);
+            let former =
+                self.owners.iter().find(|(other, owner)| owner.member == fact.member && name(other) == name(id));
+            if let Some(owner) = former.map(|(_, owner)| owner.clone()) {
+                self.owners.entry(*id).or_insert(owner);
+            }
+        }
     }
 
     /// The partitions of a member, each with the epoch in which the member got it. KIP-1251 depends on that.
@@ -180,7 +198,7 @@ impl Group {
         }
 
         // The coordinator may not know the newest partitions of a topic, but it knows those before an assigned one.
-        let is_of_coordinator = !self.is_classic && !self.has_tasks && self.given_epoch != Some(self.epoch);
+        let is_of_coordinator = !self.has_tasks && ![self.classic_epoch, self.given_epoch].contains(&Some(self.epoch));
         let mut before = targets.keys().map(|id| TopicIdPartition { partition: (id.partition - 1).max(0), ..*id });
         if let Some(left) = before.find(|id| is_of_coordinator && !targets.contains_key(id)) {
             let what = || format!("it is stable in epoch {}, but no member has {}", self.epoch, source.partition(left));

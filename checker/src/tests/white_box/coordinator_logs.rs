@@ -343,3 +343,43 @@ fn a_marker_follows_a_committed_decision_in_the_log_of_its_sender() {
     let all = [2, 3, 4].into_iter().flat_map(|coordinator| [(coordinator, true), (coordinator, false)]);
     assert_eq!(all.filter(|marker| is_accepted(*marker)).collect::<Vec<_>>(), [(2, true), (4, false)]);
 }
+
+#[test]
+fn only_a_task_is_kept_when_its_topic_is_replaced() {
+    let is_fenced = |has_tasks: bool| {
+        let (mut log, new) = (Log::new(CoordinatorKind::Group), TopicIdPartition { topic: STATES.topic, ..data() });
+        has_tasks.then(|| log.commits(2, CoordinatorFact::Topology("billing".into())));
+        log.commits(2, fact_in(2, member("a", 2, [&[0], &[], &[0]])));
+        log.says(101, TopicCreated { topic: new.topic, name: "orders".into() }.into());
+
+        for mut fact in
+            [member("a", 3, [&[0], &[], &[0]]), committed("billing", Some("a"), 2)].map(|one| fact_in(2, one))
+        {
+            match &mut fact {
+                CoordinatorFact::Member(member) => member.assigned = [new].into(),
+                CoordinatorFact::Commit(commit) => commit.partition = new,
+                _ => unreachable!(),
+            }
+            log.commits(2, fact);
+        }
+        log.fired().contains(&"commit-fencing".to_owned())
+    };
+    assert_eq!([true, false].map(is_fenced), [false, true]);
+}
+
+#[test]
+fn an_upgraded_group_may_lack_a_partition_only_until_its_next_epoch() {
+    let fired = |epoch| {
+        let mut log = Log::new(CoordinatorKind::Group);
+        for (epoch, is_classic) in [(3, true), (epoch, false)] {
+            let CoordinatorFact::Group(mut stable) = fact_in(2, group("billing", epoch, GroupState::Stable)) else {
+                unreachable!()
+            };
+            stable.is_classic = is_classic;
+            log.commits(2, fact_in(2, member("a", epoch, [&[1], &[], &[1]])));
+            log.commits(2, CoordinatorFact::Group(stable));
+        }
+        log.fired()
+    };
+    assert_eq!([3, 4].map(fired), [vec![], vec!["stable-group"]]);
+}
