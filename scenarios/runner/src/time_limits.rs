@@ -20,6 +20,9 @@ const LONGEST_DELAY: Duration = Duration::from_secs(3);
 const CLEANUP_ROUNDS: u64 = 3;
 /// The most time for these rounds. With longer intervals, cleanup is not checked.
 const LONGEST_CLEANUP: Duration = Duration::from_secs(24 * 3600);
+const THROTTLES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+/// A throttle that stops a replica for longer counts as a cluster that does not recover.
+const LONGEST_THROTTLE: Duration = Duration::from_secs(300);
 
 /// For the whole run except the cleanup at its end.
 pub(crate) fn without_cleanup(scenario: &Scenario) -> Duration {
@@ -73,6 +76,16 @@ pub(crate) fn recovery(scenario: &Scenario) -> Duration {
         ("replica.fetch.wait.max.ms", 500),
     ];
     Duration::from_millis(3 * timers.iter().map(|(key, default)| millis(scenario, key, *default)).sum::<u64>())
+        + throttled_pause(scenario)
+}
+
+/// One fetch can overdraw a throttle, and the next one waits until that is paid.
+fn throttled_pause(scenario: &Scenario) -> Duration {
+    let partitions: u64 = scenario.topics.iter().map(|topic| u64::from(topic.partitions)).sum();
+    let bytes = millis(scenario, "replica.fetch.max.bytes", 1 << 20) * partitions;
+    let bytes = bytes.min(millis(scenario, "replica.fetch.response.max.bytes", 10 << 20));
+    let pauses = THROTTLES.iter().filter_map(|key| bytes.checked_div(millis(scenario, key, 0)));
+    Duration::from_secs(pauses.max().unwrap_or(0)).min(LONGEST_THROTTLE)
 }
 
 /// For records to be committed, if packet loss and bandwidth add at most `delay` to the latency. `None` if there is no limit.
@@ -134,12 +147,12 @@ pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
     let expiry =
         (!scenario.actions().any(|action| action.word().starts_with("clock-") || action.word() == "alter-config"))
             .then_some(lives);
-    let rates = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+
     let store_wait = values(scenario, "remote.fetch.max.wait.ms").fold(500, u64::max);
     (network.loss.ppm == 0 && network.bandwidth.is_none()).then_some(Pace {
         reads_store_at_once: values(scenario, "remote.log.manager.fetch.max.bytes.per.second").next().is_none(),
         store_wait: Duration::from_millis(store_wait),
-        has_throttles: rates.iter().any(|key| values(scenario, key).next().is_some()),
+        has_throttles: THROTTLES.iter().any(|key| values(scenario, key).next().is_some()),
         round,
         replicates_at_once,
         has_slack,
@@ -185,6 +198,19 @@ pub fn millis(scenario: &Scenario, key: &str, default: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_throttle_adds_only_the_time_of_one_fetch_to_the_recovery() {
+        let seconds = |config: &str| {
+            recovery(
+                &format!("name = 't'\ncluster.config = {{ {config} }}\ntopic = [{{ name = 't', partitions = 1 }}]")
+                    .parse()
+                    .unwrap(),
+            )
+            .as_secs()
+        };
+        assert_eq!(["", "'follower.replication.throttled.rate' = 65536"].map(seconds), [136, 152]);
+    }
 
     #[test]
     fn the_brokers_decide_the_session_only_with_the_new_protocol() {
