@@ -249,6 +249,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/hole-in-a-brokers-metadata",
     "regressions/lagging-follower-rejoins",
     "regressions/large-batches-from-the-store",
+    "regressions/large-batches-take-turns",
     "regressions/large-fetch-small-buffer",
     "regressions/last-leader-loses-a-file",
     "regressions/last-replica-standing",

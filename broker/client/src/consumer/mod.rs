@@ -223,6 +223,8 @@ pub struct Consumer {
     sessions: BTreeMap<NodeId, Session>,
     /// The number of fetches to each node that could not have returned records of all their partitions.
     turns: BTreeMap<NodeId, usize>,
+    /// A batch was larger than `max.partition.fetch.bytes`. Only the first partition of a response gets such a batch.
+    has_large_batches: bool,
 }
 
 /// A request in flight, needed to read its response.
@@ -255,6 +257,7 @@ impl Consumer {
             alarm,
             sessions: BTreeMap::new(),
             turns: BTreeMap::new(),
+            has_large_batches: false,
         }
     }
 
@@ -483,7 +486,9 @@ impl Consumer {
     fn fetch_request(&mut self, node: NodeId, mut parts: Vec<FetchPart>) -> Request {
         let mut body = FetchRequest::default();
         let count = parts.len().max(1);
-        if i64::from(self.config.fetch_max_bytes) / (count as i64) < self.config.max_partition_fetch_bytes.into() {
+        let is_tight =
+            i64::from(self.config.fetch_max_bytes) / (count as i64) < self.config.max_partition_fetch_bytes.into();
+        if is_tight || self.has_large_batches {
             // The first partitions can fill the response, so each comes first in turn (KIP-74).
             let turn = self.turns.entry(node).or_default();
             parts.rotate_left(*turn % count);
@@ -568,6 +573,8 @@ impl Consumer {
                     first_offset: Offset(aborted.first_offset),
                     producer: ProducerId(aborted.producer_id.0),
                 });
+                let bytes = part.records.as_ref().map_or(0, |records| records.len());
+                self.has_large_batches |= bytes as i64 > self.config.max_partition_fetch_bytes.into();
                 answers.push(FetchAnswer {
                     partition: found.partition.clone(),
                     error: from_error_code(part.error_code),
