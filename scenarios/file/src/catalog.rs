@@ -295,6 +295,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/second-disk-cannot-read",
     "regressions/second-leader-crash",
     "regressions/segment-of-former-replica-removed",
+    "regressions/session-ends-below-minimum-isr",
     "regressions/shutdown-before-recovery",
     "regressions/slow-but-working-group",
     "regressions/slow-flushed-commits",

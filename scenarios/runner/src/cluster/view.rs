@@ -121,6 +121,8 @@ pub struct View {
     pub(super) without_observations: bool,
     /// When a coordinator last loaded groups, since the start of the traffic.
     pub(crate) groups_loaded: Option<Duration>,
+    /// When the ISR of such a coordinator last grew.
+    pub(crate) groups_replicated: Option<Duration>,
     /// When the processes of nodes started and ended.
     pub processes: Vec<ProcessChange>,
     #[doc(hidden)]
@@ -587,6 +589,10 @@ impl View {
         }
         if *leader_epoch > old_epoch {
             self.mark(Mark::EpochBumped);
+        }
+        let is_of_groups = self.topic_id(CoordinatorKind::Group.topic()) == Some(partition.topic);
+        if is_of_groups && isr.len() > old_isr.len() {
+            self.groups_replicated = Some(Duration::from_nanos(moment(at).0));
         }
         // A leader is replaced because it has left the ISR, so that comes first.
         if isr[..] != old_isr[..] {

@@ -131,7 +131,8 @@ async fn wait_until_coordinators_are_found(setup: &Setup) {
 fn sessions_end(setup: &Setup) -> Option<SimTime> {
     let now = setup.cluster.world.now();
     let session = time_limits::longest_session(&setup.scenario)?;
-    let moved = setup.scene.shared.view(|view| view.groups_loaded);
+    // Below its minimum ISR, a coordinator cannot remove a crashed member, and starts its session again.
+    let moved = setup.scene.shared.view(|view| view.groups_loaded.max(view.groups_replicated));
     let moved = moved.map(|moved| Duration::from_nanos(setup.scene.now().0).saturating_sub(moved));
     let joined = setup.cluster.requests.since_late_arrival(now, &JOINING);
     let since = moved.into_iter().chain(joined).min()?;
