@@ -12,6 +12,7 @@ mod idlers;
 mod offsets;
 mod patterns;
 mod records;
+mod results;
 mod round;
 mod share_fetches;
 mod streams_group;

@@ -1,5 +1,6 @@
 //! The requests of one script, and the conditions under which their results are known.
 
+use super::results;
 use crate::cluster::properties;
 use crate::workload::caller::{Caller, ask};
 use broker_core::coordinator::partition_of;
@@ -199,7 +200,12 @@ impl<'a> Round<'a> {
         if *self.caller.scene.stop.borrow() && self.home.is_none() {
             return None;
         }
+
+        let (api, are_due) = (request.api_key().name(), results::are_due(&request, version));
         let response = self.caller.send(version, request).await?;
+        if are_due && results::are_missing(&response) {
+            self.caller.expect(&format!("whether the response to {api} ({}) has a result", self.topic), false, true)?;
+        }
         (self.era() == self.began && self.caller.env.mono() < self.deadline).then_some(response)
     }
 
