@@ -232,7 +232,26 @@ fn status_line(status: &Status, duration: Duration, elapsed: Duration) -> String
         Phase::FinalChecks => "reading everything again".to_owned(),
         Phase::Judge => "checking".to_owned(),
     };
-    let speed = ms / u64::try_from(elapsed.as_millis()).unwrap_or(1).max(1);
+    let pace = pace(Duration::from_millis(ms), elapsed);
     let (acked, read) = (status.acked.load(Ordering::Relaxed), status.read.load(Ordering::Relaxed));
-    format!("{phase} · {speed}× real time · {} records acknowledged, {} read", number(acked), number(read))
+    format!("{phase} · {pace} · {} records acknowledged, {} read", number(acked), number(read))
+}
+
+/// Apache Kafka can be slower than real time, and no simulated time counts while a cluster starts.
+fn pace(simulated: Duration, elapsed: Duration) -> String {
+    match simulated.as_millis() / elapsed.as_millis().max(1) {
+        0 | 1 => format!("running for {} s", elapsed.as_secs()),
+        speed => format!("{speed}× real time"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_run_shows_its_time_instead_of_a_speed_of_zero() {
+        let after_20_s = |simulated| pace(Duration::from_secs(simulated), Duration::from_secs(20));
+        assert_eq!([0, 9, 600].map(after_20_s), ["running for 20 s", "running for 20 s", "30× real time"]);
+    }
 }
