@@ -36,9 +36,10 @@ def write(path: Path, text: str) -> None:
 
 
 def help_texts(program: Path, *words: str) -> dict[str, str]:
-    text = output(program, *words, "-h")
+    text = output(program, *words, "--help")
     texts = {" ".join(words): text}
-    commands = text.partition("Commands:\n")[2].partition("\n\n")[0]
+    # The commands can stand under several headings.
+    commands = re.split(r"\n(?:Arguments|Options):\n", text)[0]
     for command in re.findall(r"^  (\S+)", commands, re.MULTILINE):
         if command != "help":
             texts |= help_texts(program, *words, command)

@@ -42,14 +42,14 @@ pub fn assert_kept(what: &str, released: &BTreeSet<String>, current: &BTreeSet<S
     assert!(removed.is_empty(), "{what} no longer has {removed:#?}");
 }
 
-/// Compares the help of each released command with that of `binary`.
-pub fn assert_flags_kept(program: &str, binary: &str) {
-    for dir in unpacked(program, 2..) {
-        for (command, released) in json(&dir.path().join("help.json")).as_object().unwrap() {
-            let what = format!("`{program} {command}`");
-            let help = Command::new(binary).args(command.split_whitespace()).arg("-h").output().unwrap();
-            assert!(help.status.success(), "{what} no longer exists");
-            assert_kept(&what, &flags(released.as_str().unwrap()), &flags(&String::from_utf8_lossy(&help.stdout)));
+/// Compares the help of each released command with what `help_of` returns for its words.
+pub fn assert_flags_kept(program: &str, help_of: impl Fn(Vec<&str>) -> String) {
+    for (release, dir) in releases(2..).zip(unpacked(program, 2..)) {
+        // The archive of a release can lack the help of the subcommands.
+        let whole = Some(release.join(format!("{program}-help.json"))).filter(|file| file.exists());
+        for (command, released) in json(&whole.unwrap_or(dir.path().join("help.json"))).as_object().unwrap() {
+            let help = help_of(command.split_whitespace().collect());
+            assert_kept(&format!("`{program} {command}`"), &flags(released.as_str().unwrap()), &flags(&help));
         }
     }
 }
@@ -58,13 +58,17 @@ pub fn assert_flags_kept(program: &str, binary: &str) {
 pub fn flags(help: &str) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     // Descriptions continue on lines that are indented further than any flag.
-    for line in help.replace("\n       ", " ").lines().filter(|line| line.trim_start().starts_with('-')) {
+    let help = help.replace("\n\n       ", " ").replace("\n       ", " ");
+    for line in help.lines().filter(|line| line.trim_start().starts_with('-')) {
         let words: Vec<_> = line.split_whitespace().collect();
         let Some(at) = words.iter().position(|word| word.starts_with("--")) else { continue };
         let flag = words[at];
         let takes_value = words.get(at + 1).is_some_and(|word| word.starts_with('<'));
         found.insert(format!("{flag}{}", if takes_value { " VALUE" } else { "" }));
         found.extend(words[..at].iter().map(|short| format!("{short} {flag}")));
+        // The long help has a list for values with descriptions.
+        let listed = words.windows(2).filter(|pair| pair[0] == "-").map(|pair| pair[1].trim_end_matches(':'));
+        found.extend(listed.map(|value| format!("{flag} possible values: {value}")));
         let line = words.join(" ");
         for (kind, end) in [("env", '='), ("default", ']'), ("possible values", ']')] {
             if let Some((values, _)) = line.split_once(&format!("[{kind}: ")).and_then(|(_, rest)| rest.split_once(end))

@@ -44,7 +44,9 @@ fn properties(dir: &Path, more: &str) -> String {
 
 #[test]
 fn released_commands_and_flags_are_kept() {
-    frozen::assert_flags_kept("broker", env!("CARGO_BIN_EXE_broker"));
+    frozen::assert_flags_kept("broker", |words| {
+        String::from_utf8(broker(&[words, vec!["--help"]].concat()).stdout).unwrap()
+    });
     assert_eq!(broker(&["--no-such-flag"]).status.code(), Some(2));
 }
 

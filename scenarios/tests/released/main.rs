@@ -64,7 +64,12 @@ fn fields(schema: &Value, keywords: &[&str]) -> BTreeSet<String> {
 
 #[test]
 fn commands_and_flags_are_kept() {
-    frozen::assert_flags_kept("trial", TRIAL);
+    // The help hides the flags that this build refuses, such as `--bug`.
+    let all = <scenarios::cli::Cli as clap::CommandFactory>::command();
+    let all = all.mut_subcommands(|command| command.mut_args(|arg| arg.hide(false)));
+    frozen::assert_flags_kept("trial", |words| {
+        all.clone().try_get_matches_from([vec!["trial"], words, vec!["--help"]].concat()).unwrap_err().to_string()
+    });
 }
 
 #[test]
