@@ -3,6 +3,7 @@
 pub(crate) mod cures;
 mod goal;
 mod guests;
+mod help;
 mod outside;
 mod replay;
 mod tuning;
@@ -21,19 +22,25 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-/// Tests a whole Kafka cluster in a deterministic simulation that runs the real broker, controller and client code.
+/// Tests a whole Kafka cluster, and your application, in a deterministic simulation.
 ///
 /// Start with `trial run leader-crash --seed 42`: in a cluster of three brokers and three controllers, a leader loses power.
 /// The same seed always gives the same run.
 #[derive(Parser, Debug)]
-#[command(name = "trial", version, max_term_width = 100, propagate_version = true, after_help = EXIT_CODES)]
-#[command(help_template = uses::template())]
+#[command(name = "trial", version, max_term_width = 100, propagate_version = true, mut_subcommands = help::arrange)]
+#[command(help_template = uses::TEMPLATE, before_help = uses::short(), before_long_help = uses::long())]
+#[command(after_help = EXAMPLE, after_long_help = EXIT_CODES, mut_args = |arg| arg.hide_short_help(true))]
 pub struct Cli {
     #[command(subcommand)]
     pub command: Command,
     #[command(flatten)]
     pub common: Common,
 }
+
+const EXAMPLE: &str = "Example:
+  trial run leader-crash --seed 42
+
+`trial COMMAND -h` explains a command. `trial --help` has all commands, and the exit codes.";
 
 const EXIT_CODES: &str = "Exit codes:
    0  pass                                10  a guarantee was violated
@@ -129,7 +136,9 @@ pub enum Command {
     Explore(ExploreArgs),
     /// Joins the shards that `explore --out` or `hunt --shard` wrote into the results of one campaign.
     Merge(MergeArgs),
-    /// Decides whether this build can be released: checks determinism, and runs the regressions, the catalog and the swarm.
+    /// Decides whether a build of a broker can be released.
+    ///
+    /// Checks determinism, and runs the regressions, the catalog and the swarm.
     Verify(VerifyArgs),
     /// Runs the seeds that a campaign sends to it.
     #[command(hide = true)]
@@ -145,7 +154,10 @@ pub enum Command {
     /// Checks that runs are deterministic on this machine: runs every scenario twice, in different processes.
     Doctor(DoctorArgs),
     /// Prints a completion script for a shell.
-    Completions { shell: clap_complete::Shell },
+    Completions {
+        /// The shell.
+        shell: clap_complete::Shell,
+    },
     /// Prints the manual page.
     Man,
 }
@@ -440,7 +452,7 @@ pub struct ExploreArgs {
     /// Takes only scenarios with one of these tags. Can be repeated.
     #[arg(long = "tag", value_name = "TAG", value_delimiter = ',', conflicts_with = "swarm")]
     pub tags: Vec<String>,
-    /// Runs the same seeds with each value of a key, and shows the results side by side. --seeds then counts for each value.
+    /// Compares the values of a key on the same seeds. --seeds then counts for each value.
     #[arg(long, value_name = "KEY=A,B", value_parser = parse_comparison, conflicts_with = "swarm")]
     pub compare: Option<(String, Vec<String>)>,
     /// Repeats one run with a power loss at each rename, removal, sync and failed write of its nodes. --seeds takes a sample.
@@ -449,15 +461,15 @@ pub struct ExploreArgs {
     /// Starts no more runs after the first failure.
     #[arg(long)]
     pub fail_fast: bool,
-    /// Draws a new scenario for each seed: cluster, settings, topics, workloads and faults.
+    /// Draws a new scenario for each seed. That includes the cluster, its settings, the workloads and the faults.
     #[arg(long, conflicts_with = "scenarios", env = "TRIAL_SWARM")]
     pub swarm: bool,
     /// Keeps the draws that reach something rare in this folder, and lets every other run start from one. With --kafka, it only runs
     /// what the folder has, the rarest first.
     #[arg(long, value_name = "DIR", requires = "swarm", conflicts_with = "scenarios")]
     pub(crate) corpus: Option<PathBuf>,
-    /// Writes each result to this folder as soon as its run ends, for `trial merge`. The same command continues a shard that
-    /// was ended early. The page and the failed runs go there too, instead of target/trial/.
+    /// The folder for the results, the page and the failed runs. Default: target/trial/, without the results. Each result
+    /// is written as soon as its run ends, for `trial merge`. The same command continues a shard that was ended early.
     #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
     pub out: Option<PathBuf>,
     #[command(flatten)]
@@ -561,11 +573,12 @@ pub struct VerifyArgs {
 #[derive(Args, Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct SettingArgs {
-    /// Sets one of Kafka's keys on all nodes, topics or clients: `min.insync.replicas=1`. Can be repeated, and wins over --config.
+    /// Sets one of Kafka's keys, such as `min.insync.replicas=1`. It applies to all nodes, topics or clients. Can be
+    /// repeated, and wins over --config.
     #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,
-    /// Applies the settings in a server.properties, a Strimzi resource, a Compose file, the output of kafka-configs or a broker's log
-    /// to all nodes, and lists the keys that are replaced or left out.
+    /// Applies your brokers' settings to all nodes. Reads a server.properties, a Strimzi resource, a Compose file, the
+    /// output of kafka-configs or a broker's log, and lists the keys that are replaced or left out.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// Refuses a scenario if one run is estimated to need more memory. Default: 4GiB.
@@ -578,8 +591,8 @@ pub struct SettingArgs {
 /// The broker that the nodes run.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct BrokerArgs {
-    /// Runs Apache Kafka in place of our broker: a version such as 4.3.1, which Maven fetches, or the folder of a distribution
-    /// or of a checkout with built jars. Needs Java, and Linux on x86-64.
+    /// Runs Apache Kafka in place of our broker. Takes a version such as 4.3.1, which Maven fetches, or the folder of a
+    /// distribution or of a checkout with built jars. Needs Java, and Linux on x86-64.
     #[arg(long, value_name = "VERSION|DIR")]
     pub(crate) kafka: Option<String>,
     /// Starts a new JVM for each node of Apache Kafka, not a copy of one that has run Kafka before. That is slower, and another run.
@@ -616,9 +629,13 @@ pub enum ScenarioCommand {
         seed: Option<u64>,
     },
     /// Prints a small commented scenario as a starting point.
-    New { name: String },
+    New {
+        /// The name of the scenario.
+        name: String,
+    },
     /// Checks scenario files without running them.
     Check {
+        /// The scenario files.
         #[arg(required = true)]
         files: Vec<PathBuf>,
         #[command(flatten)]
@@ -638,7 +655,9 @@ pub enum BugsCommand {
         /// The id of the bug: R01, K02, ...
         id: String,
     },
-    /// Runs the bug's scenario, or the swarm if it has none, until a check finds it. Exit code 10: found, 0: not found.
+    /// Runs the bug's scenario, or the swarm if it has none, until a check finds it.
+    ///
+    /// Exit code 10: found, 0: not found.
     Run {
         /// The id of the bug: R01, K02, ...
         id: String,
@@ -646,7 +665,9 @@ pub enum BugsCommand {
         #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
         seeds: u64,
     },
-    /// Measures how many runs and CPU-seconds the swarm needs to find each bug. Exit code 10: a run fails without a bug.
+    /// Measures how many runs and CPU-seconds the swarm needs to find each bug.
+    ///
+    /// Exit code 10: a run fails without a bug.
     Score(ScoreArgs),
 }
 

@@ -14,10 +14,17 @@ use tracing_subscriber::util::SubscriberInitExt;
 #[derive(Args, Debug)]
 pub(super) struct LogArgs {
     /// Format of log lines
-    #[arg(long, global = true, value_enum, default_value = "text")]
+    #[arg(long, global = true, value_enum, default_value = "text", hide_short_help = true)]
     log_format: LogFormat,
     /// Log filter: off, error, warn, info, debug, trace, or target=level,...
-    #[arg(long, global = true, value_name = "FILTER", env = "RUST_LOG", hide_env_values = true)]
+    #[arg(
+        long,
+        global = true,
+        value_name = "FILTER",
+        env = "RUST_LOG",
+        hide_env_values = true,
+        hide_short_help = true
+    )]
     log: Option<String>,
 }
 

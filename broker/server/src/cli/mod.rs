@@ -26,7 +26,7 @@ use tokio::runtime::{Builder, Runtime};
 
 /// A Kafka broker and controller.
 #[derive(Parser, Debug)]
-#[command(name = "broker", version)]
+#[command(name = "broker", version, after_help = "Example:\n  broker dev --topic orders:3")]
 pub(crate) struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -44,7 +44,9 @@ enum Command {
     Start(StartArgs),
     /// Runs a complete local cluster in one process
     Dev(DevArgs),
-    /// Formats and runs the node that KAFKA_* variables describe; without them, runs a local cluster on all interfaces
+    /// Formats and runs the node that KAFKA_* variables describe
+    ///
+    /// Without them, it runs a local cluster on all interfaces
     Container(ContainerArgs),
     /// Prints a completion script for a shell
     Completions { shell: clap_complete::Shell },
@@ -53,6 +55,7 @@ enum Command {
 }
 
 #[derive(Args, Debug)]
+#[command(after_help = "Example:\n  broker format -t \"$(broker random-uuid)\" -c server.properties --standalone")]
 struct FormatArgs {
     /// Id of the cluster, the same on all nodes (see `broker random-uuid`)
     #[arg(short = 't', long, allow_hyphen_values = true)]
@@ -63,8 +66,9 @@ struct FormatArgs {
     /// Skips directories that are already formatted
     #[arg(short = 'g', long)]
     ignore_formatted: bool,
-    /// A user with which the cluster begins, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; may be repeated. The same on all
-    /// controllers
+    /// A user with which the cluster begins
+    ///
+    /// For example 'SCRAM-SHA-256=[name=alice,password=secret]'; may be repeated. The same on all controllers
     #[arg(short = 'S', long, value_name = "CREDENTIAL")]
     add_scram: Vec<String>,
     #[command(flatten)]
@@ -73,6 +77,7 @@ struct FormatArgs {
 
 #[derive(Args, Debug)]
 #[group(multiple = false)]
+#[command(next_help_heading = "Voters")]
 struct VoterArgs {
     /// Makes this controller the only voter
     #[arg(short, long)]
@@ -91,20 +96,23 @@ struct ContainerArgs {
     /// Id of the cluster
     #[arg(long, env = "CLUSTER_ID", hide_env_values = true)]
     cluster_id: Option<String>,
-    /// The file that the variables override; by default /mnt/shared/config/server.properties, if it exists
+    /// The file that the variables override
+    ///
+    /// By default /mnt/shared/config/server.properties, if it exists
     #[arg(short, long, value_name = "FILE")]
     config: Option<PathBuf>,
-    #[command(flatten)]
-    voters: VoterArgs,
     /// Address for Prometheus metrics
     #[arg(long, value_name = "HOST:PORT")]
     metrics: Option<String>,
     /// Options of `broker dev`, for the local cluster
     #[arg(last = true)]
     dev: Vec<String>,
+    #[command(flatten)]
+    voters: VoterArgs,
 }
 
 #[derive(Args, Debug)]
+#[command(after_help = "Example:\n  broker start -c server.properties")]
 struct StartArgs {
     /// The node's server.properties
     #[arg(short, long, value_name = "FILE")]
@@ -118,6 +126,7 @@ struct StartArgs {
 }
 
 #[derive(Args, Debug)]
+#[command(after_help = "Example:\n  broker dev --port 0 --topic orders:3 -- pytest")]
 struct DevArgs {
     /// Number of brokers
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
@@ -125,26 +134,34 @@ struct DevArgs {
     /// Number of controllers
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     controllers: u16,
-    /// Where broker 1 listens; broker 2 listens on the next port, and so on. 0 chooses free ports
+    /// Where broker 1 listens
+    ///
+    /// Broker 2 listens on the next port, and so on. 0 chooses free ports
     #[arg(long, default_value_t = 9092)]
     port: u16,
-    /// The address on which the brokers listen. Use 0.0.0.0 in a container whose ports are published; clients connect to 127.0.0.1
+    /// The address on which the brokers listen
+    ///
+    /// Use 0.0.0.0 in a container whose ports are published; clients connect to 127.0.0.1
     #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST)]
     listen: Ipv4Addr,
-    /// Creates a topic; may be repeated. Without a number, it has one partition
+    /// Creates a topic; may be repeated
+    ///
+    /// Without a number, it has one partition
     #[arg(long = "topic", value_name = "NAME[:PARTITIONS]", value_parser = dev::topic)]
     topics: Vec<(String, i32)>,
-    /// Makes certificates, serves clients with TLS, and prints their settings
-    #[arg(long)]
+    /// Serves clients with TLS, and prints their settings
+    #[arg(long, help_heading = "Security")]
     tls: bool,
     /// Lets clients log in with PLAIN or SCRAM, and no others; may be repeated
-    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = UserParser)]
+    #[arg(long = "user", help_heading = "Security", value_name = "NAME:PASSWORD", value_parser = UserParser)]
     users: Vec<broker_security::TestUser>,
-    /// Turns on tiered storage, with a folder beside the data as the store. The topics of --topic are tiered
+    /// Turns on tiered storage
+    ///
+    /// The store is a folder beside the data. The topics of --topic are tiered
     #[arg(long)]
     tiered: bool,
     /// How to describe the cluster when it is ready
-    #[arg(long, value_enum, default_value_t = Format::Text)]
+    #[arg(long, value_enum, default_value_t = Format::Text, hide_short_help = true)]
     format: Format,
     /// Keeps the data here; without it, it goes when the cluster ends
     #[arg(long)]
@@ -152,7 +169,9 @@ struct DevArgs {
     /// Sets one key of every node; may be repeated
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
-    /// Runs this command with KAFKA_BOOTSTRAP_SERVERS set, then stops the cluster and exits with the command's exit code
+    /// Runs this command with KAFKA_BOOTSTRAP_SERVERS set
+    ///
+    /// It then stops the cluster and exits with the command's exit code
     #[arg(last = true)]
     command: Vec<OsString>,
 }

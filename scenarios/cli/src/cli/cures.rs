@@ -4,7 +4,6 @@ use super::{outside, tuning};
 use clap::Args;
 
 #[derive(Args, Debug, Clone)]
-#[command(next_help_heading = "Cures")]
 pub(crate) struct CureArgs {
     /// Runs the same faults again with each cure that the report offers, and prints the figures before and after.
     #[arg(long, conflicts_with = "record")]

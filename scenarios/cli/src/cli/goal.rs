@@ -7,7 +7,8 @@ use std::path::PathBuf;
 /// `--feed` and `--copies` form the group `fed`.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct FeedArgs {
-    /// Creates a topic and fills it, from FILE as with --input. The application is stopped once it has committed all of it.
+    /// Creates a topic, and fills it for the application. FILE is as for --input. The application is stopped once it has
+    /// committed all of it.
     #[arg(long, value_name = "TOPIC[=FILE]", group = "fed", value_parser = parse_feed)]
     pub(crate) feed: Option<(String, Option<PathBuf>)>,
     /// Writes the input while the application runs, at this rate: `50/s`, `30/m`. Default: all of it before the start.
@@ -18,8 +19,8 @@ pub(crate) struct FeedArgs {
 /// No folder of a run supplies it.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct CheckLine {
-    /// A line for the shell that judges the result by its exit code, when the faults have ended and the input is committed. It gets
-    /// the application's files in KAFKA_TRIAL_DIR, and the input in the file KAFKA_TRIAL_INPUT.
+    /// A line for the shell that judges the result by its exit code. It runs when the faults have ended and the input is
+    /// committed, and gets the application's files in KAFKA_TRIAL_DIR, and the input in the file KAFKA_TRIAL_INPUT.
     #[arg(id = "own-check", long = "check", value_name = "COMMAND", value_parser = parse_line)]
     pub(crate) line: Option<String>,
 }
@@ -27,7 +28,7 @@ pub(crate) struct CheckLine {
 /// The programs of a run besides `-- COMMAND`. No folder of a run supplies them.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct ProgramArgs {
-    /// A file with named services, which run inside the simulated world in place of a command. Each has a host of its own.
+    /// A file with several services, in place of a command. Each has a host of its own in the simulated world.
     #[arg(long, value_name = "FILE", conflicts_with = "command")]
     pub(crate) system: Option<String>,
     #[command(flatten)]

@@ -11,17 +11,18 @@ use std::time::Duration;
 
 /// What `run`, `explore` and `shrink` take with a command.
 #[derive(Args, Debug, Clone)]
-#[command(next_help_heading = "With a command")]
 pub(crate) struct GuestArgs {
     /// Creates a topic with N partitions, by default 1. Can be repeated.
     #[arg(long, value_name = "NAME[:N]", value_parser = parse_topic)]
     topic: Vec<(String, u32)>,
-    /// Creates these topics and fills IN. The command must write each key of IN to one OUT. It is stopped once it has caught up.
+    /// Expects the application to copy each key of the topic IN to one OUT. The topics are created, IN is filled, and the
+    /// application is stopped once it has caught up.
     #[arg(long, value_name = "IN:OUT[,OUT]", group = "fed", value_parser = parse_copies, requires = "expect")]
     copies: Option<(String, String)>,
     #[command(flatten)]
     feeding: FeedArgs,
-    /// What a consumer with read_committed must find in OUT: how often each key, or the same last values as without faults.
+    /// The guarantee. It is what a consumer with read_committed must find in OUT: how often each key, or the same last
+    /// values as without faults.
     #[arg(long, value_enum, requires = "fed")]
     expect: Option<Expectation>,
     /// The records of IN, one in each line: a key, a tab and a value, or values alone. Default: key-1 with {"id":1}, and so on.
@@ -51,7 +52,7 @@ pub(crate) struct GuestArgs {
     pub(crate) hosts: HostArgs,
     #[command(flatten)]
     pub(crate) programs: ProgramArgs,
-    /// Your application. It runs inside the simulated world, in place of the workloads. Needs Linux on x86-64.
+    /// The command of your application. It runs inside the simulated world, in place of the workloads. Needs Linux on x86-64.
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
 }

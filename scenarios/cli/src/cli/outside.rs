@@ -66,7 +66,8 @@ Examples:
 pub struct HuntArgs {
     #[command(flatten)]
     pub application: ApplicationArgs,
-    /// The number of runs with drawn faults, after one without; all shards together. With --time alone, it has no limit.
+    /// The number of runs with drawn faults. One without faults comes first, and all shards count together. With --time
+    /// alone, it has no limit.
     #[arg(
         long,
         visible_alias = "seeds",
@@ -103,8 +104,8 @@ pub struct HuntArgs {
     /// The application.
     #[arg(last = true, required_unless_present = "system", value_name = "COMMAND")]
     pub command: Vec<OsString>,
-    /// Runs the application inside the simulated world: faster than real time, and a failure repeats from its seed. Needs Linux
-    /// on x86-64.
+    /// Runs the application inside the simulated world. That is faster than real time, and a failure repeats from its
+    /// seed. Needs Linux on x86-64.
     #[arg(long)]
     pub(crate) simulated: bool,
     #[command(flatten)]
@@ -115,7 +116,7 @@ pub struct HuntArgs {
     /// Ends and reports a simulated run with faults that makes no progress for this much real time.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_limit, requires = "simulated")]
     pub(crate) hang_after: Duration,
-    #[command(flatten, next_help_heading = "With --simulated")]
+    #[command(flatten)]
     pub(crate) hosts: HostArgs,
 }
 
@@ -143,12 +144,14 @@ pub struct ApplicationArgs {
     /// Creates a topic with N partitions, by default 1. Can be repeated.
     #[arg(long, value_name = "NAME[:N]", value_parser = parse_topic)]
     pub topic: Vec<(String, u32)>,
-    /// Creates these topics and fills IN. The application must write each key of IN to one OUT. It is stopped once it has caught up.
+    /// Expects the application to copy each key of the topic IN to one OUT. The topics are created, IN is filled, and the
+    /// application is stopped once it has caught up.
     #[arg(long, value_name = "IN:OUT[,OUT]", group = "fed", value_parser = parse_copies, requires = "expect")]
     pub copies: Option<(String, String)>,
     #[command(flatten)]
     pub(crate) feeding: FeedArgs,
-    /// What a consumer with read_committed must find in OUT: how often each key, or the same last values as without faults.
+    /// The guarantee. It is what a consumer with read_committed must find in OUT: how often each key, or the same last
+    /// values as without faults.
     #[arg(long, value_enum, requires = "fed")]
     pub expect: Option<Expectation>,
     /// The records of IN, one in each line: a key, a tab and a value, or values alone. Default: key-1 with {"id":1}, and so on.

@@ -27,7 +27,6 @@ pub struct PackArgs {
 }
 
 #[derive(Args, Debug, Clone, Default)]
-#[command(next_help_heading = "Look inside")]
 pub(crate) struct LookArgs {
     /// Copies what each host has written to a new folder, at this simulated time or at the end. Can be repeated.
     #[arg(long, value_name = "DIR[@TIME]", value_parser = parse_files)]
