@@ -211,18 +211,18 @@ actions! {
     "restart-producer" RestartProducer(ProducerOnly) [Repeat<DrawnProducer>] Nothing "the process of one producer of the topic ends and starts again at once";
     "pause-producer" PauseProducer(ProducerPause) [Repeat<DrawnProducerPause>] Nothing "one producer of the topic stands still";
     "crash-producer" CrashProducer(ProducerCrash) [Repeat<DrawnProducerCrash>] Nothing "the process of one producer of the topic ends at once, without ending its transaction";
-    "hold-requests" HoldRequests(HoldRequests) [] Nothing "only with an application: requests of outside clients wait, and are lost if their connection closes";
-    "refuse-requests" RefuseRequests(RefuseRequests) [] Nothing "only with an application: the next requests of outside clients get an error, and reach no broker";
-    "kill-command" KillCommand(CommandDown) [] Nothing "only with an application: the command and its children get SIGKILL";
-    "restart-command" RestartCommand(CommandDown) [] Nothing "only with an application: the command gets SIGTERM, and starts again";
-    "pause-command" PauseCommand(CommandPause) [] Nothing "only with an application: the command stands still, as in a long garbage collection";
-    "isolate-command" IsolateCommand(CommandPause) [] Nothing "only with a simulated command: its host is cut off from all others";
-    "power-off-command" PowerOffCommand(CommandDown) [] Nothing "only with a simulated command: its host loses power, and what it had not synced";
-    "slow-command" SlowCommand(CommandDelays) [] Nothing "only with a simulated command: its timers are late and its threads stall, as on a busy machine; `delays` are those of `delay-threads`, for Java";
+    "hold-requests" HoldRequests(HoldRequests) [] Nothing "only with an application: its requests wait, and are lost if their connection closes";
+    "refuse-requests" RefuseRequests(RefuseRequests) [] Nothing "only with an application: its next requests get an error, and reach no broker";
+    "kill-command" KillCommand(CommandDown) [] Nothing "only with an application: it and its children get SIGKILL";
+    "restart-command" RestartCommand(CommandDown) [] Nothing "only with an application: it gets SIGTERM, and starts again";
+    "pause-command" PauseCommand(CommandPause) [] Nothing "only with an application: it stands still, as in a long garbage collection";
+    "isolate-command" IsolateCommand(CommandPause) [] Nothing "only with a simulated application: its host is cut off from all others";
+    "power-off-command" PowerOffCommand(CommandDown) [] Nothing "only with a simulated application: its host loses power, and what it had not synced";
+    "slow-command" SlowCommand(CommandDelays) [] Nothing "only with a simulated application: its timers are late and its threads stall, as on a busy machine; `delays` are those of `delay-threads`, for Java";
     "cut-connection" CutConnection(NoArguments) [] Nothing "only at the event `message`: that message between two services is lost, and its connection is reset";
     "delay-message" DelayMessage(MessageDelay) [] Nothing "only at the event `message`: that message between two services arrives late";
-    "rebalance" Rebalance(NoArguments) [] Nothing "only with an application: one more member joins the group of the outside clients, reads nothing, and leaves";
-    "skip-time" SkipTime(SkipTime) [] Nothing "only with an application: time passes at full speed in the cluster, which receives nothing from outside clients; a simulated command stands still";
+    "rebalance" Rebalance(NoArguments) [] Nothing "only with an application: one more member joins its group, reads nothing, and leaves";
+    "skip-time" SkipTime(SkipTime) [] Nothing "only with an application: time passes at full speed in the cluster, which receives nothing from it; a simulated application stands still";
     "heal" Heal(NoArguments) [] Nothing "every fault ends now";
     "check" Check(NoArguments) [] Nothing "every check of the cluster's state runs now";
 }
