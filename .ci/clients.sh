@@ -11,6 +11,7 @@
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only apache-cost  a benchmark of a seed on Apache Kafka, beside a cold run and a real cluster
 #   .ci/clients.sh --only move-cost    the same for moving a partition
+#   .ci/clients.sh --only floor-cost   the same for large records, beside a program that only moves their bytes
 #   .ci/clients.sh --only tiered-cost  the same for tiered storage
 #   .ci/clients.sh --only shares-cost  the same for share groups
 #   .ci/clients.sh --only security-cost the same for TLS and ACLs; BASELINE, an earlier build, adds plain listeners
