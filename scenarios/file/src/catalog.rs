@@ -265,6 +265,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/log-start-forgotten",
     "regressions/long-transaction-timeout",
     "regressions/nearby-replica-without-record",
+    "regressions/new-share-sessions-take-turns",
     "regressions/offset-of-replaced-topic",
     "regressions/offsets-held-by-former-member",
     "regressions/older-epoch-after-deleted-records",

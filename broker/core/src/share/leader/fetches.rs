@@ -3,6 +3,7 @@
 use super::{LogBatch, LogRead, Output, ShareLeader, TenureId, Timer};
 use crate::coordinator::RequestId;
 use crate::share::partition::Wanted;
+use broker_types::lean::LeanSort;
 use broker_types::{ErrorCode, GroupId, MemberId, MonoTime, Offset, TopicIdPartition};
 use broker_wire::messages::share::{AcquiredRecords, OfTopic, ShareFetchRequest, ShareFetchResponse, SharedPartition};
 use rangemap::RangeSet;
@@ -86,7 +87,10 @@ impl Fetch {
 }
 
 impl ShareLeader {
-    pub(super) fn begin_fetch(&mut self, id: RequestId, fetch: Fetch, out: &mut Vec<Output>) {
+    pub(super) fn begin_fetch(&mut self, id: RequestId, mut fetch: Fetch, out: &mut Vec<Output>) {
+        // The partition that has waited longest comes first, so that a full one does not starve the rest. A session cannot keep
+        // that order, because a throttled member may time out, and open a new one for each fetch.
+        fetch.tenures.lean_sort_by_key(|tenure| self.tenures.get(tenure).and_then(|tenure| tenure.served));
         for tenure in &fetch.tenures {
             self.tenures.entry(*tenure).and_modify(|tenure| _ = tenure.waiting.insert(id));
         }
@@ -181,6 +185,7 @@ impl ShareLeader {
                     () => {
                         fetch.short.remove(&of);
                         let acquired = records.acquire(now, &mut fetch.wanted, from, batches);
+                        tenure.served = Some(now);
                         let is_stuck = records.next_offset() == Some(from);
                         fetch.deliver(id, partition, acquired, batches, out) || is_stuck || now >= fetch.deadline
                     }

@@ -26,7 +26,6 @@ pub(super) struct Session {
     partitions: BTreeSet<TopicIdPartition>,
     /// Its latest fetch, which may still wait.
     fetch: Option<RequestId>,
-    fetches: usize,
 }
 
 impl ShareRequest {
@@ -93,11 +92,7 @@ impl ShareLeader {
         if epoch == CLOSE {
             self.end_session(&key, out);
         } else if let Some(session) = self.sessions.get_mut(&key).filter(|_| request.is_fetch && !request.body.renews) {
-            // Each fetch begins with another partition, so that a full one does not starve the rest.
-            let mut partitions = Vec::from_iter(session.partitions.iter().copied());
-            session.fetches += 1;
-            let first = session.fetches.checked_rem(partitions.len());
-            partitions.rotate_left(first.unwrap_or(0));
+            let partitions = Vec::from_iter(session.partitions.iter().copied());
             if let Some(former) = session.fetch.replace(id) {
                 self.cut_short(former, false, out);
             }
@@ -138,7 +133,6 @@ impl ShareLeader {
                     epoch,
                     partitions: BTreeSet::new(),
                     fetch: former.and_then(|former| former.fetch),
-                    fetches: 0,
                 }
             }
             (_, None) => {

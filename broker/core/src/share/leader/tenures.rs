@@ -34,6 +34,8 @@ pub(super) struct Tenure {
     pub(super) unreadable: Option<(Offset, Offset)>,
     /// The size of a record in the last read.
     pub(super) record_bytes: usize,
+    /// When a fetch last got its turn to acquire records.
+    pub(super) served: Option<MonoTime>,
 }
 
 impl Tenure {
@@ -81,6 +83,7 @@ impl ShareLeader {
                 key,
                 leads: None,
                 starting: None,
+                served: None,
                 records: None,
                 waiting: BTreeSet::new(),
                 unsent: Vec::new(),
