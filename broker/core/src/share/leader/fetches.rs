@@ -185,7 +185,10 @@ impl ShareLeader {
                     () => {
                         fetch.short.remove(&of);
                         let acquired = records.acquire(now, &mut fetch.wanted, from, batches);
-                        tenure.served = Some(now);
+                        // A fetch whose session has ended during the read gets nothing, and must not use up the turn.
+                        if !acquired.is_empty() {
+                            tenure.served = Some(now);
+                        }
                         let is_stuck = records.next_offset() == Some(from);
                         fetch.deliver(id, partition, acquired, batches, out) || is_stuck || now >= fetch.deadline
                     }

@@ -34,7 +34,7 @@ pub(super) struct Tenure {
     pub(super) unreadable: Option<(Offset, Offset)>,
     /// The size of a record in the last read.
     pub(super) record_bytes: usize,
-    /// When a fetch last got its turn to acquire records.
+    /// When a fetch last acquired records.
     pub(super) served: Option<MonoTime>,
 }
 
