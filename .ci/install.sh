@@ -80,6 +80,7 @@ for part in "$@"; do
         postgres=$(printf ':%s' /usr/lib/postgresql/*/bin)
         env PATH="$(printenv PATH)$postgres" trial hunt --simulated --runs 1 --feed orders --system "$root/scenarios/examples/shop/shop.toml"
       )
+      TRIAL=$work/venv/bin/trial BROKER=$work/venv/bin/broker "$root/.ci/clients.sh" --pytest -k TUTORIAL
       ;;
     project)
       cp -r "$root/scenarios/examples/project" .

@@ -24,7 +24,10 @@ fn cargo(place: &str, is_offline: bool) -> Command {
     ]);
     cargo.args(["--quiet", "--target", &variable("TARGET")]).args(is_offline.then_some("--offline"));
     cargo.args(["--", &format!("-Clink-args=-nostdlib -static -no-pie -Wl,{place},--no-relax")]);
-    cargo.args(env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
+
+    // `cargo xtask dist` links with zig to get an older libc. The loader has none, and zig lacks these options.
+    let linker = env::var("RUSTC_LINKER").map(|linker| if linker.contains("zigcc") { "cc".to_owned() } else { linker });
+    cargo.args(linker.map(|linker| format!("-Clinker={linker}")));
 
     // The first Cargo has locked its own folders. Its flags, such as those for coverage, would need libc.
     cargo.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, variable("OUT_DIR") + "/build")));

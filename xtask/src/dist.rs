@@ -4,38 +4,79 @@ mod container;
 mod wheel;
 
 use crate::guided;
-use crate::run::{cargo, command, output_of, stage, succeed, target_dir};
-use anyhow::{Context, Result};
-use std::path::Path;
+use crate::run::{cargo, output_of, stage, succeed, target_dir};
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+use std::env::consts::{ARCH, OS};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub(crate) fn dist(root: &Path, profile: &str) -> Result<()> {
-    let target = target_dir(root);
-    let binaries = target.join(if profile == "dev" { "debug" } else { profile });
-    let build = |package, flags: Option<(&str, String)>| {
-        let mut command = cargo(root, &["build", "--profile", profile, "-p", package, "--bins"]);
-        command.envs(flags);
-        stage(package, || succeed(command))
-    };
-    build("broker-server", None)?;
-    let flags = match (profile == "dist").then(|| guided::profdata(root)) {
-        Some(Ok(profdata)) => Some(guided::variable(&[&guided::train(root, &profdata)?])),
+#[derive(Args, Debug)]
+pub(crate) struct DistArgs {
+    /// The Cargo profile
+    #[arg(long, default_value = "dist")]
+    profile: String,
+    /// The CPU. Another one than this machine's needs Linux, Rust's standard library for it, and qemu-user
+    #[arg(long, default_value = ARCH, value_parser = ["x86_64", "aarch64"])]
+    arch: String,
+}
+
+impl DistArgs {
+    /// Cargo's `--target`, which only Linux needs.
+    fn target(&self) -> Option<String> {
+        (OS == "linux").then(|| format!("{}-unknown-linux-gnu", self.arch))
+    }
+
+    fn built(&self, root: &Path, program: &str) -> PathBuf {
+        let profile = if self.profile == "dev" { "debug" } else { &self.profile };
+        target_dir(root).join(self.target().unwrap_or_default()).join(profile).join(program)
+    }
+
+    /// Starts a program for that CPU, with the libraries of Debian's packages for cross-compiling.
+    fn start(&self, program: &Path) -> Command {
+        if self.arch == ARCH {
+            return Command::new(program);
+        }
+        let mut qemu = Command::new(format!("qemu-{}", self.arch));
+        qemu.args(["-L", &format!("/usr/{}-linux-gnu", self.arch)]).arg(program);
+        qemu
+    }
+}
+
+pub(crate) fn dist(root: &Path, args: &DistArgs) -> Result<()> {
+    if args.arch != ARCH {
+        ensure!(OS == "linux", "--arch {} needs Linux", args.arch);
+        output_of(args.start(Path::new("--version"))).context("install qemu-user")?;
+    }
+    let tools = wheel::Tools::install(root);
+
+    // Only a program for this CPU can be trained here.
+    let flags = match (args.profile == "dist" && args.arch == ARCH).then(|| guided::profdata(root)) {
+        Some(Ok(profdata)) => Some(guided::variable(&[&guided::train(root, &profdata, args.target().as_deref())?])),
         Some(Err(error)) => {
             eprintln!("    `trial` is built WITHOUT profile-guided optimization: {error:#}");
             None
         }
         None => None,
     };
-    match wheel::maturin(root) {
-        Some(maturin) => {
-            let mut maturin = command(maturin);
-            maturin.envs(flags.clone());
-            stage("wheel", || wheel::build(root, maturin, profile, &binaries.join("broker"), &target.join("dist")))?;
+
+    match tools {
+        Ok(tools) => stage("wheel", || tools.build(root, args, flags))?,
+        Err(error) if args.arch != ARCH => return Err(error),
+        Err(error) => {
+            eprintln!("    the wheel is NOT built, and the archive needs the libc of this machine: {error:#}");
+            for (package, flags) in [("broker-server", None), ("scenarios", flags)] {
+                let mut build = cargo(root, &["build", "--profile", &args.profile, "-p", package, "--bins"]);
+                build.envs(flags).args(args.target().map(|target| format!("--target={target}")));
+                stage(package, || succeed(build))?;
+            }
         }
-        None => eprintln!("    the wheel was NOT built: install maturin, or Python with venv"),
     }
-    build("scenarios", flags)?;
-    let name = format!("kafka-trial-{}-{}-{}", env!("CARGO_PKG_VERSION"), std::env::consts::OS, std::env::consts::ARCH);
+    archive(root, args)
+}
+
+fn archive(root: &Path, args: &DistArgs) -> Result<()> {
+    let (target, name) = (target_dir(root), format!("kafka-trial-{}-{OS}-{}", env!("CARGO_PKG_VERSION"), args.arch));
     let folder = target.join("dist").join(&name);
     if folder.exists() {
         std::fs::remove_dir_all(&folder)?;
@@ -43,11 +84,12 @@ pub(crate) fn dist(root: &Path, profile: &str) -> Result<()> {
     for part in ["bin", "completions", "man", "catalog"] {
         std::fs::create_dir_all(folder.join(part))?;
     }
+
     for binary in ["trial", "broker"] {
-        let built = binaries.join(binary);
+        let built = args.built(root, binary);
         std::fs::copy(&built, folder.join("bin").join(binary)).with_context(|| built.display().to_string())?;
         let print = |words: &[&str]| {
-            let mut command = Command::new(&built);
+            let mut command = args.start(&built);
             command.args(words);
             output_of(command)
         };
@@ -58,7 +100,8 @@ pub(crate) fn dist(root: &Path, profile: &str) -> Result<()> {
     }
     copy_scenarios(&root.join("scenarios/catalog"), &folder.join("catalog"))?;
     std::fs::copy(root.join("LICENSE"), folder.join("LICENSE"))?;
-    container::write(&folder, std::env::consts::OS)?;
+    container::write(&folder, OS)?;
+
     let archive = target.join("dist").join(format!("{name}.tar.gz"));
     stage("archive", || {
         let mut tar = Command::new("tar");

@@ -17,16 +17,17 @@ const LESS_INLINING: &str = "-Cllvm-args=-hot-callsite-threshold=400";
 
 /// Returns the path of `trial`.
 pub(crate) fn build(root: &Path) -> Result<PathBuf> {
-    let flag = train(root, &profdata(root)?)?;
-    compile(root, "guided build", &[&flag])
+    let flag = train(root, &profdata(root)?, None)?;
+    compile(root, "guided build", &[&flag], None)
 }
 
 pub(crate) fn profdata(root: &Path) -> Result<PathBuf> {
     llvm_tool(root, "llvm-profdata", "LLVM_PROFDATA")
 }
 
-/// Runs an instrumented `trial`, and returns the compiler's flag for its counters.
-pub(crate) fn train(root: &Path, profdata: &Path) -> Result<String> {
+/// Runs an instrumented `trial`, and returns the compiler's flag for its counters. They fit only a build with the same
+/// `--target`, because that is part of the names of functions.
+pub(crate) fn train(root: &Path, profdata: &Path, target: Option<&str>) -> Result<String> {
     let out = target_dir(root).join("guided");
     if out.exists() {
         std::fs::remove_dir_all(&out).with_context(|| format!("cannot clear {}", out.display()))?;
@@ -35,7 +36,7 @@ pub(crate) fn train(root: &Path, profdata: &Path) -> Result<String> {
     // Another Cargo profile would rename the functions, so flags turn LTO off.
     let generate = format!("-Cprofile-generate={}", out.join("build-scripts").display());
     let flags = [&generate, "-Clto=off", "-Clinker-plugin-lto=no", "-Cllvm-args=-inline-threshold=20"];
-    std::fs::rename(compile(root, "instrumented build", &flags)?, out.join("trial"))?;
+    std::fs::rename(compile(root, "instrumented build", &flags, target)?, out.join("trial"))?;
     stage("training", || [None, Some("--swarm")].into_iter().try_for_each(|swarm| explore(&out, swarm)))?;
     let mut merge = Command::new(profdata);
     merge.current_dir(&out).args(["merge", "--output=merged", "raw"]);
@@ -57,11 +58,11 @@ fn explore(out: &Path, swarm: Option<&str>) -> Result<()> {
     Ok(())
 }
 
-fn compile(root: &Path, name: &str, flags: &[&str]) -> Result<PathBuf> {
+fn compile(root: &Path, name: &str, flags: &[&str], target: Option<&str>) -> Result<PathBuf> {
     let mut build = cargo(root, &["build", "--profile", "dist", "-p", "scenarios", "--bin", "trial"]);
-    build.envs([variable(flags)]);
+    build.envs([variable(flags)]).args(target.map(|target| format!("--target={target}")));
     stage(name, || succeed(build))?;
-    Ok(target_dir(root).join("dist/trial"))
+    Ok(target_dir(root).join(target.unwrap_or_default()).join("dist/trial"))
 }
 
 /// The environment variable that passes `flags` to the compiler. It replaces RUSTFLAGS and .cargo/config.toml, so it repeats them.

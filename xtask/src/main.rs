@@ -45,11 +45,7 @@ enum Task {
     /// Build the fastest `trial`, with profile-guided optimization, and print its path
     Guided,
     /// Write an archive with `trial`, `broker`, completions, manual pages and the scenarios, and a Python wheel
-    Dist {
-        /// The Cargo profile
-        #[arg(long, default_value = "dist")]
-        profile: String,
-    },
+    Dist(dist::DistArgs),
 }
 
 fn main() -> ExitCode {
@@ -65,7 +61,7 @@ fn main() -> ExitCode {
         Task::Bench(args) => bench::bench(&root, &args),
         Task::Figures(args) => figures::figures(&root, &args),
         Task::Guided => guided::build(&root).map(|trial| println!("{}", trial.display())),
-        Task::Dist { profile } => dist::dist(&root, &profile),
+        Task::Dist(args) => dist::dist(&root, &args),
     });
     match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -1,36 +1,94 @@
-//! A Python wheel with both binaries, so that `pip install` needs no compiler.
+//! A Python wheel with both programs, so that `pip install` needs no compiler. The archive gets the same programs.
 
-use crate::run::{succeed, target_dir};
-use anyhow::{Context, Result};
+use super::DistArgs;
+use crate::run::{command, output_of, succeed, target_dir};
+use anyhow::{Context, Result, ensure};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const MATURIN: &str = "maturin==1.16.0";
+const PACKAGES: [&str; 3] = ["maturin==1.16.0", "ziglang==0.15.2", "auditwheel==6.8.2"];
+/// The programs run on glibc 2.28 and later. zig links them against that version on any machine.
+const GLIBC_MINOR: u32 = 28;
 
-/// Returns maturin: that of the user, or one that it installs below the build folder. `None` if that fails.
-pub(super) fn maturin(root: &Path) -> Option<PathBuf> {
-    let works = |program: &Path, args: &[&str]| {
-        Command::new(program).args(args).output().is_ok_and(|output| output.status.success())
-    };
-    let venv = target_dir(root).join("maturin-venv");
-    let own = venv.join("bin/maturin");
-    let found = ["maturin".into(), own.clone()].into_iter().find(|program| works(program, &["--version"]));
-    found.or_else(|| {
-        let is_installed = works(Path::new("python3"), &["-m", "venv", venv.to_str()?])
-            && works(&venv.join("bin/pip"), &["install", MATURIN]);
-        is_installed.then_some(own)
-    })
+/// The folder with the programs of [`PACKAGES`].
+pub(super) struct Tools(PathBuf);
+
+impl Tools {
+    pub(super) fn install(root: &Path) -> Result<Self> {
+        let venv = target_dir(root).join("maturin-venv");
+        let mut python = Command::new("python3");
+        python.args(["-m", "venv"]).arg(&venv);
+        succeed(python).context("install Python with venv")?;
+
+        let mut pip = Command::new(venv.join("bin/pip"));
+        pip.args(["install", "--quiet", "--disable-pip-version-check"]).args(PACKAGES);
+        succeed(pip)?;
+        Ok(Tools(venv.join("bin")))
+    }
+
+    /// Builds both programs, and writes the wheel to target/dist. `flags` is a variable for the compiler of `trial`.
+    pub(super) fn build(&self, root: &Path, args: &DistArgs, flags: Option<(&str, String)>) -> Result<()> {
+        // maturin compiles the broker too, because with another linker the two would share no compiled crate.
+        self.maturin(root, args, "broker/server", None)?;
+
+        // scenarios/pyproject.toml names this folder.
+        let (scripts, broker) = (root.join("target/wheel-data/scripts"), args.built(root, "broker"));
+        fs::create_dir_all(&scripts)?;
+        fs::copy(&broker, scripts.join("broker")).with_context(|| broker.display().to_string())?;
+        let wheel = self.maturin(root, args, "scenarios", flags)?;
+        if args.target().is_some() {
+            self.audit(&wheel)?;
+        }
+
+        let out = target_dir(root).join("dist");
+        fs::create_dir_all(&out)?;
+        Ok(fs::rename(&wheel, out.join(wheel.file_name().unwrap_or_default()))?)
+    }
+
+    /// Returns the wheel of the crate in `folder`. The next call removes it.
+    fn maturin(&self, root: &Path, args: &DistArgs, folder: &str, flags: Option<(&str, String)>) -> Result<PathBuf> {
+        let out = target_dir(root).join("new-wheel");
+        if out.exists() {
+            fs::remove_dir_all(&out)?;
+        }
+
+        let mut maturin = command(self.0.join("maturin"));
+        maturin.current_dir(root).envs(flags).env("CARGO_ZIGBUILD_PYTHON_PATH", self.0.join("python3"));
+        maturin.args(["build", "--locked", "--bindings=bin", "--manifest-path", &format!("{folder}/Cargo.toml")]);
+        maturin.args(["--profile", &args.profile, "--out"]).arg(&out);
+        if let Some(target) = args.target() {
+            maturin.args(["--zig", "--target", &target, &format!("--compatibility=manylinux_2_{GLIBC_MINOR}")]);
+        }
+        succeed(maturin)?;
+        Ok(fs::read_dir(out)?.next().context("maturin wrote no wheel")??.path())
+    }
+
+    fn audit(&self, wheel: &Path) -> Result<()> {
+        let mut auditwheel = Command::new(self.0.join("auditwheel"));
+        auditwheel.arg("show").arg(wheel);
+        let report = output_of(auditwheel)?;
+
+        let minor = needed_glibc(&report).with_context(|| format!("the wheel fits no manylinux:\n{report}"))?;
+        ensure!(minor <= GLIBC_MINOR, "the programs need glibc 2.{minor}:\n{report}");
+        eprintln!("    auditwheel: the programs need glibc 2.{minor}");
+        Ok(())
+    }
 }
 
-/// Builds `trial`, and writes a wheel with it and `broker` into `out`.
-pub(super) fn build(root: &Path, mut maturin: Command, profile: &str, broker: &Path, out: &Path) -> Result<()> {
-    // scenarios/pyproject.toml names this folder.
-    let scripts = root.join("target/wheel-data/scripts");
-    std::fs::create_dir_all(&scripts)?;
-    std::fs::copy(broker, scripts.join("broker")).with_context(|| broker.display().to_string())?;
-    maturin
-        .current_dir(root)
-        .args(["build", "--locked", "--manifest-path", "scenarios/Cargo.toml", "--profile", profile, "--out"])
-        .arg(out);
-    succeed(maturin)
+/// The minor version in auditwheel's verdict, which is its first quoted text. The name of the file has a tag too.
+fn needed_glibc(report: &str) -> Option<u32> {
+    report.split('"').nth(1)?.strip_prefix("manylinux_2_")?.split('_').next()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_verdict_counts_and_not_the_name_of_the_wheel() {
+        let report = |tag| format!("a-manylinux_2_28_x86_64.whl has the tag: \"{tag}\", not \"manylinux_2_17_x86_64\"");
+        assert_eq!(needed_glibc(&report("manylinux_2_34_x86_64")), Some(34));
+        assert_eq!(needed_glibc(&report("linux_x86_64")), None);
+    }
 }
