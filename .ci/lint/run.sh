@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Lints Python, JavaScript, shell files and the Java agent, and checks the types of those that are not tests. It skips the files in
-# `older-files`, which are older than these checks; do not add to that list. The examples of releases never change.
+# Lints Python, JavaScript, shell files, workflows and the Java agent, and checks the types of those that are not tests. It skips the
+# files in `older-files`, which are older than these checks; do not add to that list. The examples of releases never change.
 set -euo pipefail
 
 cd "$(dirname "$(readlink -f "$0")")/../.."
@@ -36,6 +36,13 @@ sources py | xargs -r mypy --strict --ignore-missing-imports --cache-dir "$home/
 files 'm?js' | xargs -r eslint --config "$home/eslint.config.mjs" || code=1
 sources 'm?js' | xargs -r tsc --noEmit --allowJs --checkJs --strict --target es2022 || code=1
 files sh | xargs -r shellcheck || code=1
+
+if ! command -v actionlint >/dev/null; then
+  PATH=$PATH:$home/actionlint/bin
+  [ -x "$home/actionlint/bin/actionlint" ] || micromamba create -q -y -p "$home/actionlint" -c conda-forge actionlint=1.7.12 ||
+    echo 'lint: install actionlint or micromamba' >&2
+fi
+actionlint .github/workflows/*.yml scenarios/recipes/github-actions.yml || code=1
 
 # The agent's tests take less time than a second start of Maven.
 if ! command -v mvn >/dev/null || ! command -v javac >/dev/null; then

@@ -1,0 +1,25 @@
+name: ci
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: true
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        # Tests of upgrades and benchmarks build earlier releases.
+        with: { fetch-depth: 0, persist-credentials: false }
+      # The tests of tiered storage get their object store from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with: { init-shell: none }
+      - run: .ci/run
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with: { name: logs, path: "target/ci/*.log" }
