@@ -1,4 +1,4 @@
-"""Runs the commands of the tutorial and the README, and compares the output that they show.
+"""Runs the commands of the first pages of the manual, and compares the output that they show.
 
 Shown lines must appear in their order. `...` stands for any text, and a number for any number, except in counts of checks.
 """
@@ -15,7 +15,7 @@ import pytest
 from testbed import BROKER, until
 from trials import EXAMPLES, ROOT, shop_path
 
-PAGES = ["docs/TUTORIAL.md", "README.md"]
+PAGES = ["docs/TUTORIAL.md", "README.md", "docs/RUNNING.md"]
 SHORTER = {"--time 10m": "--seeds 10", "--seeds 500": "--seeds 10", " --open": ""}
 # What each server prints when it is ready.
 SERVERS = {"broker dev": "are ready", "trial serve": "Ctrl+C"}
@@ -64,6 +64,9 @@ def cases():
             is_sampled = shown and not any(words in command for words in EXPENSIVE)
             marks = () if is_sampled else pytest.mark.long
             yield pytest.param(page, command, shown, id=f"{page}: {command}", marks=marks)
+    for command, shown in commands("docs/BROKER.md"):
+        if command.startswith("broker dev"):
+            yield pytest.param("docs/BROKER.md", command, shown, id=f"docs/BROKER.md: {command}")
 
 
 @pytest.fixture(scope="module")
@@ -75,8 +78,7 @@ def folder(folder):
             (folder / name).write_text(content)
 
     shutil.copytree(EXAMPLES / "shop", folder / "shop")
-    program = (EXAMPLES / "applications" / "billing_once.py").read_text()
-    (folder / "app.py").write_text(program.replace('"orders"', '"in"').replace('"invoices"', '"out"'))
+    (folder / "server.properties").write_text("min.insync.replicas=1\nunclean.leader.election.enable=true\n")
     (folder / "test_cluster.py").write_text(
         "import os, confluent_kafka\n"
         "def test_topic():\n"
