@@ -98,7 +98,7 @@ fn passes_without_faults(mut trial: Command, id: &str, seeds: u64) -> Result<()>
     match code_and_output_of(trial)? {
         // `node-state` sees its unsynced vote in the first election, so this bug needs no fault.
         (VIOLATED, _) if id == "L04" => Ok(()),
-        (0, _) if id == "L04" => bail!("{id} is no longer found without faults"),
+        (0, _) if id == "L04" => bail!("{id} passed a run without faults; expected `node-state` to fail"),
         (0, _) => Ok(()),
         (code, output) => bail!("{id} fails a run without faults (exit code {code}): {output}"),
     }
