@@ -212,6 +212,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "apache/power-loss-after-deletion",
     "apache/quorum-leader-cut-off",
     "apache/recreated-while-down",
+    "regressions/abandoned-share-fetch",
     "regressions/aborted-index-removed",
     "regressions/assignment-during-shutdown",
     "regressions/cleaner-slows-down",
