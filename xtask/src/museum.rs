@@ -96,9 +96,6 @@ pub(crate) fn museum(root: &Path, args: &MuseumArgs) -> Result<()> {
 fn passes_without_faults(mut trial: Command, id: &str, seeds: u64) -> Result<()> {
     trial.args(["--quiet", "explore", "xtask/src/without-faults.toml", "--bug", id, "--seeds", &seeds.to_string()]);
     match code_and_output_of(trial)? {
-        // `node-state` sees its unsynced vote in the first election, so this bug needs no fault.
-        (VIOLATED, _) if id == "L04" => Ok(()),
-        (0, _) if id == "L04" => bail!("{id} passed a run without faults; expected `node-state` to fail"),
         (0, _) => Ok(()),
         (code, output) => bail!("{id} fails a run without faults (exit code {code}): {output}"),
     }

@@ -311,7 +311,7 @@ syncs its directory.",
 between, the new name can reach the disk before the content, and a power loss leaves an empty or damaged file. Here \
 one function writes all small files, so the bug also affects the quorum state and meta.properties. Correct: write, \
 sync, rename, and sync the directory.",
-        scenario: SWARM,
+        scenario: "quorum-power-loss",
         check: "converges",
     },
     PlantedBug {
@@ -819,8 +819,8 @@ else. Correct: only replicas read past the high watermark.",
         story: "A voter answers while its new epoch and its vote are still being written. If it crashes at that \
 moment, it returns in the old epoch and can vote again, so that one epoch has two leaders. Correct: nothing that \
 depends on an epoch or a vote is sent until both are durable.",
-        scenario: SWARM,
-        check: "quorum-epoch-monotone",
+        scenario: "quorum-power-loss",
+        check: "node-state",
     },
     PlantedBug {
         bug: Bug::Z05,
