@@ -29,7 +29,7 @@ def test_a_node_is_upgraded_and_rolled_back(tmp_path):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("newer", "checks"), [("4.2.0", {"client-progress"}), (NEWEST, set())])
+@pytest.mark.parametrize(("newer", "checks"), [("4.2.0", {"client-progress", "transaction-timeout"}), (NEWEST, set())])
 def test_only_the_release_with_the_fix_completes_transactions_beside_an_old_broker(tmp_path, newer, checks):
     (tmp_path / "server.properties").write_text("node.id=1\nlog.message.downconversion.enable=false\n")
     flags = ["--kafka", "3.9.1", "--upgrade-to", newer, "--config", "server.properties", "--no-files"]
