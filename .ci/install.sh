@@ -80,7 +80,8 @@ for part in "$@"; do
         postgres=$(printf ':%s' /usr/lib/postgresql/*/bin)
         env PATH="$(printenv PATH)$postgres" trial hunt --simulated --runs 1 --feed orders --system "$root/scenarios/examples/shop/shop.toml"
       )
-      TRIAL=$work/venv/bin/trial BROKER=$work/venv/bin/broker "$root/.ci/clients.sh" --pytest -k TUTORIAL
+      TRIAL=$work/venv/bin/trial BROKER=$work/venv/bin/broker "$root/.ci/clients.sh" --pytest \
+        "$root/scenarios/tests/clients/test_manual.py" -k TUTORIAL
       ;;
     project)
       cp -r "$root/scenarios/examples/project" .
