@@ -137,3 +137,14 @@ fn options_that_do_not_apply_are_refused_by_name() {
         user.sees("explore --swarm -- true", 2, &["the swarm takes no command"]);
     }
 }
+
+#[test]
+fn the_first_run_in_a_folder_has_the_inodes_of_the_next() {
+    let Some(user) = user("", "touch /dev/shm/a; stat -c '%d %i' /dev/shm/a target target/trial") else { return };
+    user.sees("run one.toml --seed 1 --out before -- sh app.sh", 11, &[]);
+    user.sees("run one.toml --seed 1 -- sh app.sh", 11, &[]);
+    user.sees("run one.toml --seed 1 --out after -- sh app.sh", 11, &[]);
+
+    assert_eq!(user.read("before/command.log").lines().count(), 3);
+    assert_eq!(user.read("before/command.log"), user.read("after/command.log"));
+}

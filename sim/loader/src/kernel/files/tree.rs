@@ -343,13 +343,28 @@ impl Tree {
         self.apply(Change::Link { path: path.to_vec(), inode });
         let status = &mut self.inode(inode).status;
         *status = status.with_time(LONG_AGO);
+        if kind == S_IFDIR && Volume::of(path) == Volume::Disk {
+            status.number = number_of_path(path);
+        }
+    }
+
+    /// The first run in a folder creates `target`. So that the next run has the same inodes, each folder above `path` uses up a
+    /// number, whether it is real or has to be added.
+    fn give_empty_folder(&mut self, path: &[u8]) {
+        let mut existing = parent(path);
+        while !matches!(self.find(existing), Ok(Some(_))) {
+            existing = parent(existing);
+        }
+        self.volatile += existing.split(|byte| *byte == b'/').filter(|name| !name.is_empty()).count() as u32;
+
+        self.give(path, S_IFDIR, b"");
     }
 
     /// Takes a message of the first turn about files.
     pub(crate) fn restore(&mut self, message: Setup) {
         match message {
             Setup::File { path, content } => self.give(&path, S_IFREG, &content),
-            Setup::EmptyFolder { path } => self.give(&path, S_IFDIR, b""),
+            Setup::EmptyFolder { path } => self.give_empty_folder(&path),
             Setup::Journal { records } => {
                 let mut rest = &records[..];
                 while let Some(change) = Change::take(&mut rest) {
