@@ -343,6 +343,7 @@ impl Tree {
         self.apply(Change::Link { path: path.to_vec(), inode });
         let status = &mut self.inode(inode).status;
         *status = status.with_time(LONG_AGO);
+        // The folder may be real in the next run, so it gets the number that a real one has.
         if kind == S_IFDIR && Volume::of(path) == Volume::Disk {
             status.number = number_of_path(path);
         }
