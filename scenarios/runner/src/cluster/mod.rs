@@ -4,6 +4,7 @@
 //! If a node reports none, they are derived from its files and messages.
 
 pub(crate) mod capture;
+mod checkpoints;
 pub mod core;
 mod damage;
 pub mod derived;
@@ -106,6 +107,7 @@ struct Inner {
     opened: BTreeSet<(NodeId, TopicIdPartition)>,
     /// Those that were recovered or truncated since the judge last saw their files, and whether recovery came last.
     rewritten: BTreeMap<(NodeId, TopicIdPartition), bool>,
+    checkpoints: BTreeMap<NodeId, checkpoints::Checkpoints>,
     /// Batches that were sent to the name of a replaced topic, with the topic that got them, until the recorder has them.
     writes_by_name: Vec<(broker_types::TopicId, bytes::Bytes)>,
     /// Nodes whose next process cannot prove a clean shutdown of their last registration.
@@ -159,6 +161,7 @@ impl Shared {
                 node_settings: BTreeMap::new(),
                 opened: BTreeSet::new(),
                 rewritten: BTreeMap::new(),
+                checkpoints: BTreeMap::new(),
                 writes_by_name: Vec::new(),
                 unclean: BTreeSet::new(),
                 wiped: BTreeMap::new(),
@@ -831,7 +834,10 @@ impl Observer for WorldObserver {
 
         let rewritten = self.shared.with(|inner| inner.rewritten.remove(&(self.node, state.partition)));
         if state.log_ends[0] > Offset::ZERO && !self.shared.with(|inner| inner.edited.nodes.contains(&self.node)) {
-            let mut stored = restarts::replica(&self.world, (self.node, self.host), &folder, rewritten.is_some());
+            let mut stored = self.shared.with(|inner| {
+                let checkpoints = inner.checkpoints.entry(self.node).or_default();
+                restarts::replica(&self.world, (self.node, self.host), &folder, rewritten.is_some(), checkpoints)
+            });
             (stored.unsynced, stored.is_recovered) = (unsynced, rewritten == Some(true));
             self.shared.judge(|judge| judge.replica_stored(at, self.node, state, &stored));
         }

@@ -85,16 +85,7 @@ pub(super) fn read_replica(disk: &DiskSnapshot, folder: &str, node: NodeId, high
 }
 
 fn cleaned(disk: &DiskSnapshot, folder: &str) -> Option<Offset> {
-    checkpoint_entry(&|path| disk.read(path), folder, "cleaner-offset-checkpoint")
-}
-
-/// The entry of a replica in a checkpoint of its log directory. The lines are `topic partition offset`.
-pub(super) fn checkpoint_entry(read: &dyn Fn(&str) -> Option<Bytes>, folder: &str, file: &str) -> Option<Offset> {
-    let (directory, name) = folder.trim_end_matches('/').rsplit_once('/')?;
-    let (topic, partition) = name.rsplit_once('-')?;
-    let text = read(&format!("{directory}/{file}"))?;
-    let prefix = format!("{topic} {partition} ");
-    str::from_utf8(&text).ok()?.lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok()).map(Offset)
+    super::checkpoints::entry(&|path| disk.read(path), folder, "cleaner-offset-checkpoint")
 }
 
 /// Where the first transaction begins whose end is not committed, but at most the high watermark. `None` without transactions.

@@ -1,7 +1,8 @@
 //! Reads what a restart of a running node would read, for the judge.
 
 use super::METADATA_FOLDER;
-use super::replica_files::{checkpoint_entry, epoch_starts, named, read_replica};
+use super::checkpoints::Checkpoints;
+use super::replica_files::{epoch_starts, named, read_replica};
 use broker_types::{LeaderEpoch, NodeId, Offset};
 use checker::StoredReplica;
 use sim::{HostId, World};
@@ -12,13 +13,14 @@ pub(super) fn replica(
     (node, host): (NodeId, HostId),
     folder: &str,
     is_rewritten: bool,
+    checkpoints: &mut Checkpoints,
 ) -> StoredReplica {
-    let synced = |path: &str| Some(world.synced_from(host, path, 0));
+    let synced = |path: &str| world.synced_from(host, path, 0);
     let is_needed = |name: &str| is_rewritten || [".log", ".snapshot", ".swap"].iter().any(|end| name.ends_with(end));
     let disk = world.files_snapshot(host, folder, &is_needed);
 
     let mut stored = StoredReplica::default();
-    stored.recovery_point = checkpoint_entry(&synced, folder, "recovery-point-offset-checkpoint").unwrap_or_default();
+    stored.recovery_point = checkpoints.entry(&synced, folder, "recovery-point-offset-checkpoint").unwrap_or_default();
     let checkpoint = world.synced_from(host, format!("{folder}leader-epoch-checkpoint"), 0);
     stored.epochs = epoch_starts(&checkpoint).unwrap_or_default();
     stored.has_unsynced_cut =
