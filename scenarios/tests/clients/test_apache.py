@@ -61,7 +61,6 @@ SHOWN = [
 PASSING = [
     "idle-partitions",
     "revoked-partitions-return",
-    "share-leader-crash",
     "static-leader-misses-partitions",
     "truncation-into-a-gap",
     "uncommitted-downgrade",
@@ -128,6 +127,13 @@ def test_a_program_shows_its_finding(tmp_path, program, sentence):
 def test_the_newest_release_passes_a_scenario(tmp_path, scenario):
     code, report, _ = trial(tmp_path, "run", scenario, "--seed", 1, "--kafka", NEWEST, "--no-files")
     assert code == 0, (report["verdict"], report["reasons"], report["violations"])
+
+
+@pytest.mark.long
+def test_a_share_group_survives_its_leader_and_only_its_description_is_slow(tmp_path):
+    code, report, _ = trial(tmp_path, "run", "share-leader-crash", "--seed", 1, "--kafka", NEWEST, "--no-files")
+    failed = [violation["check"] for violation in report["violations"]]
+    assert (code, failed, report["kafka"]["known_bug"]) == (10, ["prompt-answer"], "share-offsets-wait-for-a-retry")
 
 
 @pytest.mark.long
