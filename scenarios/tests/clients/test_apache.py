@@ -63,8 +63,12 @@ PASSING = [
     "revoked-partitions-return",
     "static-leader-misses-partitions",
     "truncation-into-a-gap",
-    "uncommitted-downgrade",
     "voters-change",
+]
+# These need such rules too, but they meet a finding. It fails these checks, and all others must pass.
+WITH_A_FINDING = [
+    ("share-leader-crash", {"prompt-answer"}, "share-offsets-wait-for-a-retry"),
+    ("uncommitted-downgrade", {"error-reason", "no-exception"}, "group-without-protocol-is-converted"),
 ]
 
 
@@ -130,10 +134,11 @@ def test_the_newest_release_passes_a_scenario(tmp_path, scenario):
 
 
 @pytest.mark.long
-def test_a_share_group_survives_its_leader_and_only_its_description_is_slow(tmp_path):
-    code, report, _ = trial(tmp_path, "run", "share-leader-crash", "--seed", 1, "--kafka", NEWEST, "--no-files")
-    failed = [violation["check"] for violation in report["violations"]]
-    assert (code, failed, report["kafka"]["known_bug"]) == (10, ["prompt-answer"], "share-offsets-wait-for-a-retry")
+@pytest.mark.parametrize(("scenario", "checks", "name"), WITH_A_FINDING, ids=[row[0] for row in WITH_A_FINDING])
+def test_the_newest_release_fails_only_the_checks_of_a_finding(tmp_path, scenario, checks, name):
+    code, report, _ = trial(tmp_path, "run", scenario, "--seed", 1, "--kafka", NEWEST, "--no-files")
+    failed = {violation["check"] for violation in report["violations"]}
+    assert (code, failed, report["kafka"]["known_bug"]) == (10, checks, name)
 
 
 @pytest.mark.long
