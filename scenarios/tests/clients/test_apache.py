@@ -61,15 +61,19 @@ SHOWN = [
 PASSING = [
     "idle-partitions",
     "revoked-partitions-return",
+    "share-leader-crash",
     "static-leader-misses-partitions",
     "truncation-into-a-gap",
+    "uncommitted-downgrade",
     "voters-change",
 ]
-# These need such rules too, but they meet a finding. It fails these checks, and all others must pass.
-WITH_A_FINDING = [
-    ("share-leader-crash", {"prompt-answer"}, "share-offsets-wait-for-a-retry"),
-    ("uncommitted-downgrade", {"error-reason", "no-exception"}, "group-without-protocol-is-converted"),
-]
+# The seeds of these scenarios and draws meet a finding. It fails these checks, and all others must pass.
+MET = {
+    "share-leader-crash": ("share-offsets-wait-for-a-retry", {"prompt-answer"}),
+    "uncommitted-downgrade": ("group-without-protocol-is-converted", {"error-reason", "no-exception"}),
+    "retention-passes-open-transaction": ("unregistered-broker-writes", {"double-ownership", "log-matching"}),
+    "sync-fails-at-a-start": ("move-is-stopped-while-it-ends", {"no-exception"}),
+}
 
 
 def assert_repeats(folder, scenario, seed):
@@ -126,26 +130,24 @@ def test_a_program_shows_its_finding(tmp_path, program, sentence):
     assert code == 10 and sentence in str(report["violations"]), (report["verdict"], report["violations"])
 
 
+def assert_no_false_alarm(folder, name, *arguments):
+    code, report, _ = trial(folder, "run", *arguments, "--kafka", NEWEST, "--no-files")
+    finding, checks = MET.get(name, (None, set()))
+    failed = {violation["check"] for violation in report["violations"]}
+    assert (code, failed) == (10 if finding else 0, checks), (report["reasons"], report["violations"], report["kafka"])
+    assert report["kafka"]["known_violations"] == [finding] * len(report["violations"])
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("scenario", PASSING)
-def test_the_newest_release_passes_a_scenario(tmp_path, scenario):
-    code, report, _ = trial(tmp_path, "run", scenario, "--seed", 1, "--kafka", NEWEST, "--no-files")
-    assert code == 0, (report["verdict"], report["reasons"], report["violations"])
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(("scenario", "checks", "name"), WITH_A_FINDING, ids=[row[0] for row in WITH_A_FINDING])
-def test_the_newest_release_fails_only_the_checks_of_a_finding(tmp_path, scenario, checks, name):
-    code, report, _ = trial(tmp_path, "run", scenario, "--seed", 1, "--kafka", NEWEST, "--no-files")
-    failed = {violation["check"] for violation in report["violations"]}
-    assert (code, failed, report["kafka"]["known_bug"]) == (10, checks, name)
+def test_a_scenario_raises_no_false_alarm(tmp_path, scenario):
+    assert_no_false_alarm(tmp_path, scenario, scenario, "--seed", 1)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("file", sorted(CASES.glob("drawn/*.toml")), ids=lambda file: file.stem)
-def test_the_newest_release_passes_a_draw(tmp_path, file):
-    code, report, _ = trial(tmp_path, "run", file, "--kafka", NEWEST, "--no-files")
-    assert code == 0, (report["verdict"], report["reasons"], report["violations"])
+def test_a_draw_raises_no_false_alarm(tmp_path, file):
+    assert_no_false_alarm(tmp_path, file.stem, file)
 
 
 def run_case(case, release, *flags):
