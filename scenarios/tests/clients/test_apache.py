@@ -17,7 +17,6 @@ VERDICTS = [
     long("flush-meets-move", "4.0.0", 10, "KAFKA-19571"),
     long("flush-meets-move", NEWEST, 0, "Not judged: authorization"),
     long("fetched-is-not-applied", NEWEST, 0, "PASS"),
-    long("share-state-pruned", NEWEST, 0, "PASS"),
     long("eligible-leaders-asked", "4.0.0", 0, "PASS"),
     long("eligible-leaders-asked", "4.4.0", 0, "PASS"),
     long("eligible-leaders-asked", "3.9.1", 14, "that feature exists from 4.0 on"),
@@ -70,6 +69,7 @@ PASSING = [
 # The seeds of these scenarios and draws meet a finding. It fails these checks, and all others must pass.
 MET = {
     "share-leader-crash": ("share-offsets-wait-for-a-retry", {"prompt-answer"}),
+    "share-state-pruned": ("share-offsets-wait-for-a-retry", {"prompt-answer"}),
     "uncommitted-downgrade": ("group-without-protocol-is-converted", {"error-reason", "no-exception"}),
     "retention-passes-open-transaction": ("unregistered-broker-writes", {"double-ownership", "log-matching"}),
     "sync-fails-at-a-start": ("move-is-stopped-while-it-ends", {"no-exception"}),
@@ -148,6 +148,11 @@ def test_a_scenario_raises_no_false_alarm(tmp_path, scenario):
 @pytest.mark.parametrize("file", sorted(CASES.glob("drawn/*.toml")), ids=lambda file: file.stem)
 def test_a_draw_raises_no_false_alarm(tmp_path, file):
     assert_no_false_alarm(tmp_path, file.stem, file)
+
+
+@pytest.mark.long
+def test_pruned_share_state_raises_no_false_alarm(tmp_path):
+    assert_no_false_alarm(tmp_path, "share-state-pruned", CASES / "share-state-pruned.toml", "--seed", 1)
 
 
 def run_case(case, release, *flags):
