@@ -7,6 +7,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from false_alarms import assert_no_false_alarm
 from testbed import KAFKA_LIBS, until
 from trials import COPIES, EXAMPLES, FINDINGS, NEWEST, long, trial
 
@@ -66,14 +67,6 @@ PASSING = [
     "uncommitted-downgrade",
     "voters-change",
 ]
-# The seeds of these scenarios and draws meet a finding. It fails these checks, and all others must pass.
-MET = {
-    "share-leader-crash": ("share-offsets-wait-for-a-retry", {"prompt-answer"}),
-    "share-state-pruned": ("share-offsets-wait-for-a-retry", {"prompt-answer"}),
-    "uncommitted-downgrade": ("group-without-protocol-is-converted", {"error-reason", "no-exception"}),
-    "retention-passes-open-transaction": ("unregistered-broker-writes", {"double-ownership", "log-matching"}),
-    "sync-fails-at-a-start": ("move-is-stopped-while-it-ends", {"no-exception"}),
-}
 
 
 def assert_repeats(folder, scenario, seed):
@@ -120,6 +113,7 @@ def test_a_scenario_shows_its_finding(tmp_path, scenario, check, name):
 @pytest.mark.long
 @pytest.mark.parametrize(("program", "sentence"), [
     ("StaticLeader.java", "has 2 of 3 partitions"),
+    ("LateTopic.java", "NoSuchElementException in EndpointToPartitionsManager"),
     ("removed_member.py", "which another member owns"),
     ("first_batch.py", "was reported as delivered"),
 ])
@@ -128,14 +122,6 @@ def test_a_program_shows_its_finding(tmp_path, program, sentence):
     arguments = [FINDINGS / "one-broker.toml", "--seed", 1, "--kafka", NEWEST, "--no-files"]
     code, report, _ = trial(tmp_path, "run", *arguments, "--", *runtime, FINDINGS / program)
     assert code == 10 and sentence in str(report["violations"]), (report["verdict"], report["violations"])
-
-
-def assert_no_false_alarm(folder, name, *arguments):
-    code, report, _ = trial(folder, "run", *arguments, "--kafka", NEWEST, "--no-files")
-    finding, checks = MET.get(name, (None, set()))
-    failed = {violation["check"] for violation in report["violations"]}
-    assert (code, failed) == (10 if finding else 0, checks), (report["reasons"], report["violations"], report["kafka"])
-    assert report["kafka"]["known_violations"] == [finding] * len(report["violations"])
 
 
 @pytest.mark.long
@@ -153,6 +139,8 @@ def test_a_draw_raises_no_false_alarm(tmp_path, file):
 @pytest.mark.long
 def test_pruned_share_state_raises_no_false_alarm(tmp_path):
     assert_no_false_alarm(tmp_path, "share-state-pruned", CASES / "share-state-pruned.toml", "--seed", 1)
+    # Without the agent, promptness is not judged.
+    assert_gives(tmp_path, "share-state-pruned", NEWEST, 0, "PASS", "--no-agent")
 
 
 def run_case(case, release, *flags):

@@ -4,6 +4,7 @@ import os
 import subprocess
 
 import pytest
+from false_alarms import assert_no_false_alarm
 from trials import FINDINGS, NEWEST, ROOT, trial
 
 ONE_NODE = """
@@ -64,6 +65,5 @@ def test_a_regression_is_new_only_against_a_release_without_it(tmp_path, baselin
 
 @pytest.mark.long
 @pytest.mark.parametrize("file", sorted(ROOT.glob("scenarios/tests/apache/upgrades/*.toml")), ids=lambda file: file.stem)
-def test_an_upgrade_passes_a_draw(tmp_path, file):
-    code, report, _ = trial(tmp_path, "run", file, "--kafka", "3.9.1", "--upgrade-to", NEWEST, "--no-files")
-    assert code == 0, (report["verdict"], report["reasons"], report["violations"])
+def test_a_drawn_upgrade_raises_no_false_alarm(tmp_path, file):
+    assert_no_false_alarm(tmp_path, file.stem, file, "--upgrade-to", NEWEST, release="3.9.1")

@@ -417,6 +417,15 @@ pub(super) const BUGS: &[Bug] = &[
         reach: Reach::Node,
     },
     Bug {
+        name: "streams-endpoint-without-topic",
+        title: "a streams member with an endpoint cannot join while its coordinator lacks a source topic",
+        fixed_in: &[],
+        checks: &[NO_EXCEPTION],
+        effects: Some(&["error-reason"]),
+        sign: Sign::Evidence(&["NoSuchElementException in EndpointToPartitionsManager.endpointToPartitions"]),
+        reach: Reach::Node,
+    },
+    Bug {
         name: "removed-replica-stays-eligible",
         title: "a partition gets no leader while a broker that a reassignment has removed is still eligible",
         fixed_in: &[],
