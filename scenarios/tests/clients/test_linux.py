@@ -42,7 +42,8 @@ def run_module(module):
         shutil.copy(PROGRAMS / "cpython_suite.py", folder)
         (folder / "calm.toml").write_text('name = "calm"\n')
         command = ["env", "-i", "PATH=/usr/bin:/bin", "LANG=C.UTF-8", f"HOME={name}", "python3", "-B", "cpython_suite.py", module]
-        trial(folder, "run", "calm.toml", "--seed", 1, "--out", "out", "--", *command)
+        # The tests of mmap write files of 6 GiB, and their holes count on the simulated disk.
+        trial(folder, "run", "calm.toml", "--seed", 1, "--max-size", "16GiB", "--out", "out", "--", *command)
 
         user = {"user": 65534, "group": 65534, "extra_groups": []} if os.getuid() == 0 else {}
         native = subprocess.run(command, cwd=folder, capture_output=True, stdin=subprocess.DEVNULL, check=False, **user)

@@ -148,3 +148,19 @@ fn the_first_run_in_a_folder_has_the_inodes_of_the_next() {
     assert_eq!(user.read("before/command.log").lines().count(), 3);
     assert_eq!(user.read("before/command.log"), user.read("after/command.log"));
 }
+
+#[test]
+fn a_full_disk_fails_the_command_only_if_the_scenario_asks_for_it() {
+    let run = "run one.toml --seed 1 -- sh app.sh";
+    for script in ["truncate -s 2G large", "echo a | dd of=large bs=1M seek=2048 conv=notrunc"] {
+        let Some(user) = user("", script) else { return };
+        user.sees(run, 11, &["--max-size"]);
+    }
+
+    let fault = "[[step]]\nat = '0s'\nfull-disk = { node = 'service(app)', for = '1m' }";
+    for steps in ["disk.capacity = '64MiB'", fault] {
+        let Some(user) = user(steps, "sleep 5; truncate -s 100M large") else { return };
+        std::fs::write(user.0.path().join("app.toml"), "service.app = { command = 'sh app.sh', once = true }").unwrap();
+        user.sees("run one.toml --seed 1 --system app.toml", 10, &["No space left"]);
+    }
+}

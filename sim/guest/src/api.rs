@@ -43,6 +43,8 @@ pub trait Host: Send {
     fn digest(&mut self, hash: u64);
     /// Takes something that the user may need to read. Each notice comes at most once for each start.
     fn notice(&mut self, notice: Notice);
+    /// The disk has refused a change for lack of space. Only the host knows whether that was intended.
+    fn lacked_space(&mut self) {}
     /// Sees a connection before the guest does. With a loopback address as its peer, it also reaches a listener on that interface.
     fn accepted(&mut self, connection: Connection) -> Connection {
         connection
@@ -175,6 +177,8 @@ pub enum Limit {
     FileSize,
     /// The memory for its pipes, sockets and other objects of the kernel.
     KernelMemory,
+    /// The size of its disk, on which the holes of files count too.
+    Disk,
 }
 
 impl fmt::Display for Limit {
@@ -190,6 +194,7 @@ impl fmt::Display for Limit {
             Limit::KernelMemory => {
                 write!(f, "{} MiB for pipes, sockets and other objects", protocol::MAX_KERNEL_BYTES >> 20)
             }
+            Limit::Disk => write!(f, "its disk's size, which --max-size or the scenario's disk.capacity sets"),
             Limit::Output => write!(f, "{} MiB of output", protocol::MAX_OUTPUT_BYTES >> 20),
             Limit::Memory => write!(f, "{} GiB of memory", protocol::MAX_MEMORY_BYTES >> 30),
         }

@@ -5,7 +5,7 @@ use std::io::{Error, ErrorKind};
 const EPERM: u8 = 1;
 const EIO: u8 = 5;
 const EXDEV: u8 = 18;
-const ENOSPC: u8 = 28;
+pub(crate) const ENOSPC: u8 = 28;
 const EPIPE: u8 = 32;
 const ENETUNREACH: u8 = 101;
 const ECONNRESET: u8 = 104;

@@ -3,6 +3,7 @@
 use crate::api::{Delays, End, Failure, Host, Inspector, Limit, Notice, Program, Visit};
 use crate::disk::Files;
 
+use crate::errno::ENOSPC;
 use crate::network::Sockets;
 use crate::process::Process;
 use crate::protocol::{self, Bound, DiskWork, Ending, Setup, ToGuest, ToWorld};
@@ -163,6 +164,9 @@ impl Session<'_> {
                     self.absorb(u64::from(*inode) << 32, data);
                 }
                 self.answer = Some(self.files.execute(work).await);
+                if matches!(self.answer, Some(ToGuest::Done { errno: ENOSPC, .. })) {
+                    self.host.lacked_space();
+                }
             }
             ToWorld::WriteBack { inode, data, .. } => self.absorb(u64::from(inode) << 32, &data),
             ToWorld::Sync { inode, thread } => self.files.sync(inode, thread),

@@ -12,8 +12,8 @@ use scenarios_runner::cluster::node_name;
 use scenarios_runner::cluster::threads::AgentLink;
 use scenarios_runner::recorder::moment;
 use scenarios_runner::workload::Scene;
-use sim::{HostId, World};
-use sim_guest::{Delays, End, Notice, Program};
+use sim::{DiskFault, Fault, HostId, World};
+use sim_guest::{Delays, End, Limit, Notice, Program};
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -155,6 +155,18 @@ impl sim_guest::Host for Process {
 
     fn digest(&mut self, hash: u64) {
         self.world.record(self.host, DIGEST, &hash.to_le_bytes());
+    }
+
+    /// A step `full-disk`, or a disk below `--max-size`, is a test of the command. Any other full disk is a limit of the simulation.
+    fn lacked_space(&mut self) {
+        let is_filled =
+            |(_, fault): &(_, Fault)| matches!(fault, Fault::Disk(host, DiskFault::Full) if *host == self.host);
+        if !self.world.faults().iter().any(is_filled)
+            && let Ok(Ok(space)) = self.env.disk().space("/".as_ref()).now()
+            && space.total >= self.outside.plan.max_bytes
+        {
+            self.notice(Notice::Limit(Limit::Disk));
+        }
     }
 
     fn notice(&mut self, notice: Notice) {
