@@ -164,3 +164,11 @@ fn a_full_disk_fails_the_command_only_if_the_scenario_asks_for_it() {
         user.sees("run one.toml --seed 1 --system app.toml", 10, &["No space left"]);
     }
 }
+
+#[test]
+fn a_write_behind_a_hole_gets_the_space_of_removed_files() {
+    let script = "for n in 1 2 3; do echo a | dd of=a bs=1M seek=600 conv=notrunc status=none && rm a && echo $n; done";
+    let Some(user) = user("", script) else { return };
+    user.sees("run one.toml --seed 1 --out out -- sh app.sh", 11, &[]);
+    assert_eq!(user.read("out/command.log"), "1\n2\n3\n");
+}

@@ -80,7 +80,10 @@ impl Journal {
     /// Creates the file that some work needs, and frees the space of removed files if it runs short.
     pub(super) async fn prepare(&mut self, work: &DiskWork, free: u64) -> io::Result<()> {
         let (inode, needed) = match work {
-            DiskWork::Write { inode, data, .. } => (Some(*inode), data.len() as u64),
+            DiskWork::Write { inode, position, data } => {
+                let hole = position.saturating_sub(self.files.len_of(*inode));
+                (Some(*inode), hole + data.len() as u64)
+            }
             DiskWork::Resize { inode, size } => (Some(*inode), *size),
             _ => (None, 1),
         };

@@ -37,6 +37,10 @@ impl OpenFiles {
         self.lock().contains_key(&inode)
     }
 
+    pub(super) fn len_of(&self, inode: u32) -> u64 {
+        self.lock().get(&inode).map_or(0, |open| open.file.len())
+    }
+
     pub(super) fn remove(&self, inode: u32) -> bool {
         self.lock().remove(&inode).is_some()
     }
