@@ -11,6 +11,10 @@ const WRITES: [ApiKey; 1] = [Produce];
 const COMMITS: [ApiKey; 4] = [ApiKey::ShareAcknowledge, OffsetCommit, TxnOffsetCommit, EndTxn];
 const WORK: [ApiKey; 5] = [Produce, ApiKey::ShareAcknowledge, OffsetCommit, TxnOffsetCommit, EndTxn];
 
+/// Each step with the field for its length.
+const BROKER_STOPS: [(&str, &str); 4] =
+    [("crash", "down"), ("power-loss", "down"), ("shutdown", "down"), ("isolate", "for")];
+
 /// Errors that a healthy cluster returns now and then, and that clients retry.
 const PASSING_ERRORS: [(ApiKey, &str); 9] = [
     (Produce, "NOT_ENOUGH_REPLICAS"),
@@ -89,8 +93,20 @@ pub(super) fn steps(
         .dice
         .pick(&drawn)
         .filter(|second| k >= drawn.len() as u64 && Some(*second) != first && draw.dice.percent(60));
-    let text: String = first.into_iter().chain(second).map(String::as_str).collect();
-    parsed(&text)
+    let mut steps = parsed(&first.into_iter().chain(second).map(String::as_str).collect::<String>());
+
+    // What a client does after a failover depends on which broker takes over, so one turn in each round is too few. Only a
+    // simulated hunt skips the wait for the new leader.
+    let has_room = instances > 0 && of_system.is_empty() && k >= drawn.len() as u64 && second.is_none();
+    if has_room && !steps.iter().any(stops_broker) && draw.dice.percent(75) {
+        let failover = draw.at("request", &WRITES, "crash = { node = 'event-node', down = '2s' }");
+        steps.extend(parsed(&failover.unwrap_or_default()));
+    }
+    steps
+}
+
+fn stops_broker(step: &Step) -> bool {
+    BROKER_STOPS.iter().any(|(word, _)| step.action.word() == *word)
 }
 
 /// A rolling upgrade that begins at an early request. It ends with the features, with a rollback, or after the first broker.
@@ -153,8 +169,7 @@ impl Draw<'_> {
     }
 
     fn stop_broker(&mut self) -> Option<String> {
-        let (word, length) =
-            self.dice.of([("crash", "down"), ("power-loss", "down"), ("shutdown", "down"), ("isolate", "for")]);
+        let (word, length) = self.dice.of(BROKER_STOPS);
         let apis: &[ApiKey] =
             if WORK.iter().any(|api| self.requests.contains_key(api)) { &WORK } else { &[Fetch, Metadata] };
         self.at("request", apis, &format!("{word} = {{ node = 'event-node', {length} = '2s' }}"))
@@ -244,6 +259,18 @@ mod tests {
     #[test]
     fn every_fault_of_outside_clients_is_drawn() {
         assert!(words(ApiKey::ALL, true).is_superset(&scenarios_file::OUTSIDE_ACTIONS.into()));
+    }
+
+    #[test]
+    fn a_simulated_hunt_of_50_runs_stops_a_broker_often_but_never_two() {
+        let requests = [(Produce, 20), (OffsetCommit, 20), (JoinGroup, 1)].into();
+        let stops = |seed| {
+            steps(seed, seed % 50, (&requests, &System::default()), true, 1).into_iter().filter(stops_broker).count()
+        };
+
+        let of_ten_hunts: Vec<usize> = (0..500).map(stops).collect();
+        assert_eq!(of_ten_hunts.iter().max(), Some(&1));
+        assert!(of_ten_hunts.iter().sum::<usize>() >= 80, "{of_ten_hunts:?}");
     }
 
     #[test]
