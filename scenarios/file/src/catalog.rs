@@ -249,6 +249,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/hanging-syncs",
     "regressions/hole-in-a-brokers-metadata",
     "regressions/lagging-follower-rejoins",
+    "regressions/large-batches-for-a-busy-member",
     "regressions/large-batches-from-the-store",
     "regressions/large-batches-take-turns",
     "regressions/large-fetch-small-buffer",

@@ -221,8 +221,8 @@ pub struct Consumer {
     asked: BTreeMap<u64, Asked>,
     alarm: Alarm,
     sessions: BTreeMap<NodeId, Session>,
-    /// The number of fetches to each node that could not have returned records of all their partitions.
-    turns: BTreeMap<NodeId, usize>,
+    /// The first partition of the last fetch to each node that could not have returned records of all its partitions.
+    turns: BTreeMap<NodeId, TopicPartition>,
     /// A batch was larger than `max.partition.fetch.bytes`. Only the first partition of a response gets such a batch.
     has_large_batches: bool,
 }
@@ -489,10 +489,11 @@ impl Consumer {
         let is_tight =
             i64::from(self.config.fetch_max_bytes) / (count as i64) < self.config.max_partition_fetch_bytes.into();
         if is_tight || self.has_large_batches {
-            // The first partitions can fill the response, so each comes first in turn (KIP-74).
-            let turn = self.turns.entry(node).or_default();
-            parts.rotate_left(*turn % count);
-            *turn += 1;
+            // The first partitions can fill the response, so each comes first in turn (KIP-74). Counting the fetches is not
+            // enough, because each one leaves out the partitions whose records are still buffered.
+            let first = parts.partition_point(|part| Some(&part.partition) <= self.turns.get(&node));
+            parts.rotate_left(first);
+            self.turns.extend(parts.first().map(|part| (node, part.partition.clone())));
         }
         if self.config.fetch_sessions && parts.iter().all(|part| part.topic_id.is_some()) {
             let session = self.sessions.entry(node).or_default();
