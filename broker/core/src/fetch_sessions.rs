@@ -91,8 +91,8 @@ struct Session<W, K> {
     reading: Option<u64>,
     /// The partitions that woke between the arrival of the last request and its first read.
     missed: Vec<W>,
-    /// The last partition whose records were sent. The next response begins after it, because responses have a limited size.
-    served: Option<K>,
+    /// The number of requests after the first. Unlike the epoch, it never starts again.
+    requests: u64,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -100,6 +100,8 @@ struct Partition<W> {
     wanted: W,
     /// What the client knows. `None` if the next response must contain the partition.
     sent: Option<PartitionState>,
+    /// The first request since the partition was added or got records.
+    waits_since: u64,
 }
 
 impl<W: Clone, K: Clone + Ord> Session<W, K> {
@@ -140,7 +142,7 @@ impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
         follower: Option<BrokerId>,
         partitions: impl IntoIterator<Item = (K, W)>,
     ) -> Option<SessionEpoch> {
-        let new = |wanted| Partition { wanted, sent: None };
+        let new = |wanted| Partition { wanted, sent: None, waits_since: 0 };
         let partitions: BTreeMap<_, _> = partitions.into_iter().map(|(id, wanted)| (id, new(wanted))).lean_collect();
         if partitions.is_empty() || !self.make_room(now, follower.is_some(), partitions.len()) {
             return None;
@@ -159,7 +161,7 @@ impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
             resting: BTreeMap::new(),
             reading: None,
             missed: Vec::new(),
-            served: None,
+            requests: 0,
         };
         self.sessions.insert(id, session);
         Some(SessionEpoch { id, epoch: 0 })
@@ -203,13 +205,15 @@ impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
         let before = session.len();
+        session.requests += 1;
         for partition in forgotten {
             session.wake(request.id, &partition, &mut self.rests);
             session.awake.remove(&partition);
         }
         for (partition, wanted) in changed {
             session.wake(request.id, &partition, &mut self.rests);
-            session.awake.insert(partition, Partition { wanted, sent: None });
+            let waits_since = session.awake.get(&partition).map_or(session.requests, |known| known.waits_since);
+            session.awake.insert(partition, Partition { wanted, sent: None, waits_since });
         }
         (session.epoch, session.last_used, session.reading) = (request.epoch, now, None);
         session.missed.clear();
@@ -218,10 +222,11 @@ impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
             self.end(request.id);
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
+
+        // The partition that has waited longest comes first, because only there does a large batch fit (KIP-74).
         let all = session.awake.iter().map(|(id, partition)| (id.clone(), partition.wanted.clone()));
         let mut all: Vec<_> = all.collect();
-        let first = all.partition_point(|(id, _)| Some(id) <= session.served.as_ref());
-        all.rotate_left(first);
+        all.sort_by_cached_key(|(id, _)| session.awake[id].waits_since);
         Ok(all)
     }
 
@@ -310,11 +315,11 @@ impl<W, K: Clone + Ord> Responding<'_, W, K> {
     /// Returns whether the client must get this answer. `state` is `None` for an error, and for anything else that is always news.
     pub fn includes(&mut self, partition: K, state: Option<PartitionState>, has_records: bool) -> bool {
         let Some(session) = &mut self.session else { return true };
-        if has_records {
-            session.served = Some(partition.clone());
-        }
         let known = session.awake.get_mut(&partition).or_else(|| session.resting.get_mut(&partition));
         let Some(known) = known else { return true };
+        if has_records {
+            known.waits_since = session.requests + 1;
+        }
         let is_new = state.is_none() || known.sent != state;
         known.sent = state;
         is_new || has_records
@@ -380,6 +385,18 @@ mod tests {
         sessions.respond(first).includes(partition(0), state(5), true);
         let wanted = sessions.update(NOW, SessionEpoch { epoch: 1, ..first }, None, [], []).unwrap();
         assert_eq!(wanted.iter().map(|(id, _)| id.partition).collect::<Vec<_>>(), [1, 2, 0]);
+    }
+
+    #[test]
+    fn a_partition_that_was_passed_over_comes_first_even_if_the_request_repeats_it() {
+        let mut sessions = sessions(1);
+        let first = sessions.begin(NOW, None, partitions(4)).unwrap();
+        for served in [1, 3] {
+            sessions.respond(first).includes(partition(served), state(5), true);
+        }
+        let second = SessionEpoch { epoch: 1, ..first };
+        let wanted = sessions.update(NOW, second, None, partitions(4), [partition(0)]).unwrap();
+        assert_eq!(wanted.iter().map(|(id, _)| id.partition).collect::<Vec<_>>(), [2, 0, 1, 3]);
     }
 
     const FOLLOWER: Option<BrokerId> = Some(NodeId(1));

@@ -35,8 +35,8 @@ struct Leader {
     session: BTreeMap<TopicIdPartition, FetchPosition>,
     /// The partitions whose position is not the one in the session.
     changed: BTreeSet<TopicIdPartition>,
-    /// The last partition that got records. A new session begins after it, because a response has a limited size.
-    served: Option<TopicIdPartition>,
+    /// When each partition last got records without a session. Within one, the leader decides whose turn it is.
+    served: BTreeMap<TopicIdPartition, MonoTime>,
     /// Partitions that need the leader's log start and log end first.
     out_of_range: VecDeque<(TopicIdPartition, TopicName, FetchPosition)>,
     /// Partitions whose last records are being written, and synced if `flush.messages` is 1.
@@ -107,8 +107,8 @@ impl Leader {
             next.is_some()
         });
         if begins_session {
-            let first = listed.partition_point(|(partition, _)| Some(*partition) <= self.served);
-            listed.rotate_left(first);
+            // The partition that has waited longest comes first, because only there does a large batch fit (KIP-74).
+            listed.sort_by_cached_key(|(partition, _)| self.served.get(partition).copied());
         }
         (!self.session.is_empty()).then_some(Positions { listed, forgotten, begins_session })
     }
@@ -153,6 +153,7 @@ impl Leaders {
         self.withdraw(partition);
         for leader in &mut self.leaders {
             leader.high_watermarks.remove(&partition);
+            leader.served.remove(&partition);
         }
     }
 
@@ -217,10 +218,13 @@ impl Leaders {
         // Unlike `clear`, this keeps the set's memory.
         leader.writing.retain(|_| false);
         leader.writing.extend(fetched.iter().filter(has_records).map(|answer| answer.partition));
-        if let Some(last) = fetched.iter().rfind(has_records) {
-            leader.served = Some(last.partition);
+        if !leader.writing.is_empty() {
+            let now = self.node.env.mono();
+            if !is_session {
+                leader.served.extend(leader.writing.iter().map(|partition| (*partition, now)));
+            }
             // Without these partitions, the next fetch could last as long.
-            leader.holds_until = self.node.env.mono() + self.node.config.settings.replica_fetch_wait_max;
+            leader.holds_until = now + self.node.config.settings.replica_fetch_wait_max;
         }
         fetched
     }
@@ -270,7 +274,7 @@ impl Leaders {
                 positions: BTreeMap::new(),
                 session: BTreeMap::new(),
                 changed: BTreeSet::new(),
-                served: None,
+                served: BTreeMap::new(),
                 out_of_range: VecDeque::new(),
                 writing: BTreeSet::new(),
                 holds_until: MonoTime(0),
