@@ -11,7 +11,7 @@ const WRITES: [ApiKey; 1] = [Produce];
 const COMMITS: [ApiKey; 4] = [ApiKey::ShareAcknowledge, OffsetCommit, TxnOffsetCommit, EndTxn];
 const WORK: [ApiKey; 5] = [Produce, ApiKey::ShareAcknowledge, OffsetCommit, TxnOffsetCommit, EndTxn];
 
-/// Each step with the field for its length.
+/// The steps that stop a broker, and the field of each that says for how long.
 const BROKER_STOPS: [(&str, &str); 4] =
     [("crash", "down"), ("power-loss", "down"), ("shutdown", "down"), ("isolate", "for")];
 
@@ -95,8 +95,8 @@ pub(super) fn steps(
         .filter(|second| k >= drawn.len() as u64 && Some(*second) != first && draw.dice.percent(60));
     let mut steps = parsed(&first.into_iter().chain(second).map(String::as_str).collect::<String>());
 
-    // What a client does after a failover depends on which broker takes over, so one turn in each round is too few. Only a
-    // simulated hunt skips the wait for the new leader.
+    // What a client does after a failover depends on which broker takes over, so a hunt needs many failovers. They are added
+    // only in a simulated hunt, where the wait for a new leader takes no real time.
     let has_room = instances > 0 && of_system.is_empty() && k >= drawn.len() as u64 && second.is_none();
     if has_room && !steps.iter().any(stops_broker) && draw.dice.percent(75) {
         let failover = draw.at("request", &WRITES, "crash = { node = 'event-node', down = '2s' }");
