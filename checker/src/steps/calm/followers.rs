@@ -23,14 +23,15 @@ impl Calm {
         self.behind.remove(&(id, source.node));
         let Some((known, patience)) = self.partitions.get(&id).zip(ctx.patience) else { return };
         let registration = &known.registration;
-        if registration.leader != Some(source.node) || ctx.pace.is_none_or(|pace| pace.has_throttles || !pace.has_slack)
-        {
-            return;
-        }
+        let Some(pace) = ctx.pace.filter(|_| registration.leader == Some(source.node)) else { return };
 
         for &follower in registration.replicas.iter().filter(|node| !registration.isr.contains(node)) {
             // A damaged replica stays offline, and one that needs the store waits for that.
             if self.bad_disks.contains(&follower) || self.offloaded.contains_key(&id) {
+                continue;
+            }
+            if pace.has_throttles || !pace.has_slack {
+                out.lacks_evidence(FETCH_PROGRESS);
                 continue;
             }
             let is_undisturbed = |since: &SimTime| known.changed <= *since && self.is_calm(ctx, *since, Duration::ZERO);

@@ -80,8 +80,8 @@ pub(super) fn judge(story: &[Event]) -> Vec<CheckResult> {
     watch(story).finish(&EndState::default())
 }
 
-fn watch(story: &[Event]) -> WhiteBox {
-    let pace = Some(Pace {
+pub(super) fn pace() -> Pace {
+    Pace {
         round: Duration::from_millis(10),
         replicates_at_once: true,
         reads_store_at_once: true,
@@ -89,8 +89,11 @@ fn watch(story: &[Event]) -> WhiteBox {
         has_slack: true,
         has_throttles: false,
         expiry: Some([Duration::from_secs(2); 3]),
-    });
-    observe(Context { pace, ..ctx() }, story)
+    }
+}
+
+fn watch(story: &[Event]) -> WhiteBox {
+    observe(Context { pace: Some(pace()), ..ctx() }, story)
 }
 
 pub(super) const CHANGES: &[(&str, &str, Change)] = &[

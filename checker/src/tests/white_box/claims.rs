@@ -2,7 +2,7 @@
 
 use super::Event::{Stores, Waits};
 use super::*;
-use crate::StoredReplica;
+use crate::{NO_EVIDENCE, Pace, StoredReplica};
 use ReplicaRole::{Follower, Leader};
 
 fn stored() -> StoredReplica {
@@ -86,6 +86,16 @@ fn the_legal_neighbors_of_these_changes_pass() {
     for more in [proposal("pw"), proposal("pwpc"), appends(true), completes(1).into(), files] {
         let results = calm::judge(&[calm::story(), more.clone()].concat());
         assert!(fired(&results).iter().all(|check| !["node-state", "fetch-progress"].contains(check)), "{more:?}");
+    }
+}
+
+#[test]
+fn a_follower_whose_pace_is_unknown_is_reported_as_not_judged() {
+    for pace in [Pace { has_slack: false, ..calm::pace() }, Pace { has_throttles: true, ..calm::pace() }] {
+        let story = [calm::story(), appends(false)].concat();
+        let results = observe(Context { pace: Some(pace), ..ctx() }, &story).finish(&EndState::default());
+        let progress = results.iter().find(|result| result.id == "fetch-progress").unwrap();
+        assert_eq!((progress.violations.len(), progress.not_judged.get(NO_EVIDENCE)), (0, Some(&3)));
     }
 }
 
