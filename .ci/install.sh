@@ -50,7 +50,7 @@ for part in "$@"; do
       ;;
     dist)
       rm -f "$CARGO_TARGET_DIR"/dist/*.{whl,tar.gz}
-      (cd "$root" && cargo xtask dist "${profile[@]}")
+      (cd "$root" && cargo test -q -p xtask -- --ignored the_trained_program && cargo xtask dist "${profile[@]}")
       tar -xzf "$CARGO_TARGET_DIR"/dist/*.tar.gz
       use "$work"/kafka-trial-*/bin
       python3 -m venv venv

@@ -3,7 +3,7 @@
 mod container;
 mod wheel;
 
-use crate::guided;
+use crate::guided::{self, Flags};
 use crate::run::{cargo, output_of, stage, succeed, target_dir};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
@@ -32,6 +32,21 @@ impl DistArgs {
         target_dir(root).join(self.target().unwrap_or_default()).join(profile).join(program)
     }
 
+    /// Returns the flags for a guided build of `trial`, if this build can be guided. See [`guided::train`].
+    fn train(&self, root: &Path, compile: impl FnOnce(Flags) -> Result<()>) -> Result<Option<Flags>> {
+        // Only a program for this CPU can be trained here.
+        if self.profile != "dist" || self.arch != ARCH {
+            return Ok(None);
+        }
+        match guided::profdata(root) {
+            Ok(profdata) => guided::train(root, &profdata, &self.built(root, "trial"), compile).map(Some),
+            Err(error) => {
+                eprintln!("    `trial` is built WITHOUT profile-guided optimization: {error:#}");
+                Ok(None)
+            }
+        }
+    }
+
     /// Starts a program for that CPU, with the libraries of Debian's packages for cross-compiling.
     fn start(&self, program: &Path) -> Command {
         if self.arch == ARCH {
@@ -48,28 +63,19 @@ pub(crate) fn dist(root: &Path, args: &DistArgs) -> Result<()> {
         ensure!(OS == "linux", "--arch {} needs Linux", args.arch);
         output_of(args.start(Path::new("--version"))).context("install qemu-user")?;
     }
-    let tools = wheel::Tools::install(root);
 
-    // Only a program for this CPU can be trained here.
-    let flags = match (args.profile == "dist" && args.arch == ARCH).then(|| guided::profdata(root)) {
-        Some(Ok(profdata)) => Some(guided::variable(&[&guided::train(root, &profdata, args.target().as_deref())?])),
-        Some(Err(error)) => {
-            eprintln!("    `trial` is built WITHOUT profile-guided optimization: {error:#}");
-            None
-        }
-        None => None,
-    };
-
-    match tools {
-        Ok(tools) => stage("wheel", || tools.build(root, args, flags))?,
+    match wheel::Tools::install(root) {
+        Ok(tools) => stage("wheel", || tools.build(root, args))?,
         Err(error) if args.arch != ARCH => return Err(error),
         Err(error) => {
             eprintln!("    the wheel is NOT built, and the archive needs the libc of this machine: {error:#}");
-            for (package, flags) in [("broker-server", None), ("scenarios", flags)] {
+            let compile = |package, flags: Option<Flags>| {
                 let mut build = cargo(root, &["build", "--profile", &args.profile, "-p", package, "--bins"]);
                 build.envs(flags).args(args.target().map(|target| format!("--target={target}")));
-                stage(package, || succeed(build))?;
-            }
+                stage(package, || succeed(build))
+            };
+            compile("broker-server", None)?;
+            compile("scenarios", args.train(root, |flags| compile("scenarios", Some(flags)))?)?;
         }
     }
     archive(root, args)

@@ -15,38 +15,62 @@ const TRAINING_RUNS: &str = "80";
 /// With the default of 3000, hot functions grow until LLVM needs more than 20 minutes for one crate.
 const LESS_INLINING: &str = "-Cllvm-args=-hot-callsite-threshold=400";
 
+/// An environment variable with flags for the compiler.
+pub(crate) type Flags = (&'static str, String);
+
 /// Returns the path of `trial`.
 pub(crate) fn build(root: &Path) -> Result<PathBuf> {
-    let flag = train(root, &profdata(root)?, None)?;
-    compile(root, "guided build", &[&flag], None)
+    let trial = target_dir(root).join("dist/trial");
+    let compile = |flags| {
+        let mut build = cargo(root, &["build", "--profile", "dist", "-p", "scenarios", "--bin", "trial"]);
+        build.envs([flags]);
+        succeed(build)
+    };
+    let flags = train(root, &profdata(root)?, &trial, compile)?;
+    stage("guided build", || compile(flags))?;
+    Ok(trial)
 }
 
 pub(crate) fn profdata(root: &Path) -> Result<PathBuf> {
     llvm_tool(root, "llvm-profdata", "LLVM_PROFDATA")
 }
 
-/// Runs an instrumented `trial`, and returns the compiler's flag for its counters. They fit only a build with the same
-/// `--target`, because that is part of the names of functions.
-pub(crate) fn train(root: &Path, profdata: &Path, target: Option<&str>) -> Result<String> {
+/// Lets `compile` write an instrumented program to `trial`, runs it, and returns the flags for its counters.
+///
+/// The guided build must use the same command as `compile`. Cargo's target and settings are part of the names of functions, and
+/// the compiler silently ignores counters with other names.
+pub(crate) fn train(
+    root: &Path,
+    profdata: &Path,
+    trial: &Path,
+    compile: impl FnOnce(Flags) -> Result<()>,
+) -> Result<Flags> {
     let out = target_dir(root).join("guided");
     if out.exists() {
         std::fs::remove_dir_all(&out).with_context(|| format!("cannot clear {}", out.display()))?;
     }
     std::fs::create_dir_all(out.join("raw")).with_context(|| format!("cannot create {}", out.display()))?;
-    // Another Cargo profile would rename the functions, so flags turn LTO off.
-    let generate = format!("-Cprofile-generate={}", out.join("build-scripts").display());
-    let flags = [&generate, "-Clto=off", "-Clinker-plugin-lto=no", "-Cllvm-args=-inline-threshold=20"];
-    std::fs::rename(compile(root, "instrumented build", &flags, target)?, out.join("trial"))?;
+
+    stage("instrumented build", || compile(instrumented(&out.join("build-scripts"))))?;
+    std::fs::rename(trial, out.join("trial"))?;
     stage("training", || [None, Some("--swarm")].into_iter().try_for_each(|swarm| explore(&out, swarm)))?;
     let mut merge = Command::new(profdata);
     merge.current_dir(&out).args(["merge", "--output=merged", "raw"]);
     succeed(merge)?;
+
     // Cargo compiles again only if the flag changes.
     let mut hash = DefaultHasher::new();
     hash.write(&std::fs::read(out.join("merged"))?);
     let counters = out.join(format!("{:x}.profdata", hash.finish()));
     std::fs::rename(out.join("merged"), &counters)?;
-    Ok(format!("-Cprofile-use={}", counters.display()))
+    Ok(variable(&[&format!("-Cprofile-use={}", counters.display())]))
+}
+
+/// The flags of a program that writes its counters to `folder`.
+pub(crate) fn instrumented(folder: &Path) -> Flags {
+    // Another Cargo profile would rename the functions, so flags turn LTO off. zig cannot link the code that writes the counters.
+    let generate = format!("-Cprofile-generate={}", folder.display());
+    variable(&[&generate, "-Clto=off", "-Clinker-plugin-lto=no", "-Cllvm-args=-inline-threshold=20", "-Clinker=cc"])
 }
 
 fn explore(out: &Path, swarm: Option<&str>) -> Result<()> {
@@ -58,15 +82,8 @@ fn explore(out: &Path, swarm: Option<&str>) -> Result<()> {
     Ok(())
 }
 
-fn compile(root: &Path, name: &str, flags: &[&str], target: Option<&str>) -> Result<PathBuf> {
-    let mut build = cargo(root, &["build", "--profile", "dist", "-p", "scenarios", "--bin", "trial"]);
-    build.envs([variable(flags)]).args(target.map(|target| format!("--target={target}")));
-    stage(name, || succeed(build))?;
-    Ok(target_dir(root).join(target.unwrap_or_default()).join("dist/trial"))
-}
-
 /// The environment variable that passes `flags` to the compiler. It replaces RUSTFLAGS and .cargo/config.toml, so it repeats them.
-pub(crate) fn variable(flags: &[&str]) -> (&'static str, String) {
+pub(crate) fn variable(flags: &[&str]) -> Flags {
     let own = std::env::var("RUSTFLAGS").unwrap_or_default();
     let all: Vec<&str> =
         own.split_whitespace().chain(["--cfg", "madsim", LESS_INLINING]).chain(flags.iter().copied()).collect();

@@ -1,6 +1,7 @@
 //! A Python wheel with both programs, so that `pip install` needs no compiler. The archive gets the same programs.
 
 use super::DistArgs;
+use crate::guided::Flags;
 use crate::run::{command, output_of, succeed, target_dir};
 use anyhow::{Context, Result, ensure};
 use std::fs;
@@ -27,16 +28,18 @@ impl Tools {
         Ok(Tools(venv.join("bin")))
     }
 
-    /// Builds both programs, and writes the wheel to target/dist. `flags` is a variable for the compiler of `trial`.
-    pub(super) fn build(&self, root: &Path, args: &DistArgs, flags: Option<(&str, String)>) -> Result<()> {
+    /// Builds both programs, and writes the wheel to target/dist.
+    pub(super) fn build(&self, root: &Path, args: &DistArgs) -> Result<()> {
         // maturin compiles the broker too, because with another linker the two would share no compiled crate.
-        self.maturin(root, args, "broker/server", None)?;
+        self.maturin(root, args, "broker/server", None, &[])?;
 
         // scenarios/pyproject.toml names this folder.
         let (scripts, broker) = (root.join("target/wheel-data/scripts"), args.built(root, "broker"));
         fs::create_dir_all(&scripts)?;
         fs::copy(&broker, scripts.join("broker")).with_context(|| broker.display().to_string())?;
-        let wheel = self.maturin(root, args, "scenarios", flags)?;
+
+        let flags = args.train(root, |flags| self.instrument(root, args, flags))?;
+        let wheel = self.maturin(root, args, "scenarios", flags, &[])?;
         if args.target().is_some() {
             self.audit(&wheel)?;
         }
@@ -46,8 +49,20 @@ impl Tools {
         Ok(fs::rename(&wheel, out.join(wheel.file_name().unwrap_or_default()))?)
     }
 
+    /// Builds the `trial` for the training. It needs the glibc of this machine, and its wheel is not used.
+    fn instrument(&self, root: &Path, args: &DistArgs, flags: Flags) -> Result<()> {
+        self.maturin(root, args, "scenarios", Some(flags), &["--auditwheel=skip"]).map(drop)
+    }
+
     /// Returns the wheel of the crate in `folder`. The next call removes it.
-    fn maturin(&self, root: &Path, args: &DistArgs, folder: &str, flags: Option<(&str, String)>) -> Result<PathBuf> {
+    fn maturin(
+        &self,
+        root: &Path,
+        args: &DistArgs,
+        folder: &str,
+        flags: Option<Flags>,
+        options: &[&str],
+    ) -> Result<PathBuf> {
         let out = target_dir(root).join("new-wheel");
         if out.exists() {
             fs::remove_dir_all(&out)?;
@@ -56,7 +71,7 @@ impl Tools {
         let mut maturin = command(self.0.join("maturin"));
         maturin.current_dir(root).envs(flags).env("CARGO_ZIGBUILD_PYTHON_PATH", self.0.join("python3"));
         maturin.args(["build", "--locked", "--bindings=bin", "--manifest-path", &format!("{folder}/Cargo.toml")]);
-        maturin.args(["--profile", &args.profile, "--out"]).arg(&out);
+        maturin.args(["--profile", &args.profile, "--out"]).arg(&out).args(options);
         if let Some(target) = args.target() {
             maturin.args(["--zig", "--target", &target, &format!("--compatibility=manylinux_2_{GLIBC_MINOR}")]);
         }
@@ -84,6 +99,34 @@ fn needed_glibc(report: &str) -> Option<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::guided::{instrumented, variable};
+    use crate::run::cargo;
+
+    #[test]
+    #[ignore = "installs maturin and zig; .ci/install.sh runs it"]
+    fn the_trained_program_has_the_names_of_the_shipped_one() {
+        let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+        let (tools, root) = (Tools::install(workspace).unwrap(), target_dir(workspace).join("names"));
+        let args = DistArgs { profile: "release".into(), arch: std::env::consts::ARCH.into() };
+
+        // The hash of a crate is part of the ids of its types, as of the names of its functions. It covers the build script.
+        fs::create_dir_all(root.join("scenarios/src")).unwrap();
+        for (file, text) in [
+            ("Cargo.toml", "[workspace]\nmembers = ['scenarios']\nresolver = '3'"),
+            ("scenarios/Cargo.toml", "[package]\nname = 'names'\nversion = '1.0.0'\nedition = '2024'"),
+            ("scenarios/build.rs", "fn main() {}"),
+            ("scenarios/src/main.rs", "enum Own {} fn main() { print!(\"{:?}\", std::any::TypeId::of::<Own>()) }"),
+        ] {
+            fs::write(root.join(file), text).unwrap();
+        }
+        succeed(cargo(&root, &["generate-lockfile"])).unwrap();
+        let id = || output_of(Command::new(args.built(&root, "names"))).unwrap();
+
+        tools.instrument(&root, &args, instrumented(&root)).unwrap();
+        let trained = id();
+        tools.maturin(&root, &args, "scenarios", Some(variable(&[])), &[]).unwrap();
+        assert_eq!(id(), trained);
+    }
 
     #[test]
     fn the_verdict_counts_and_not_the_name_of_the_wheel() {
