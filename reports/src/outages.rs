@@ -80,6 +80,15 @@ pub(crate) fn with_facts(timeline: &Timeline, observed: &[Observed]) -> BTreeMap
     sends.into_iter().map(|(partition, sends)| (partition, longest(sends, &goes_on))).lean_collect()
 }
 
+/// When the partition first acknowledged a canary or an input in that time. That ends no outage, because the user's producer still waits.
+pub(crate) fn first_write_of_runner(timeline: &Timeline, partition: TopicIdPartition, during: Range<Duration>) -> Option<Duration> {
+    let own = timeline.runners_sessions();
+    let written = timeline.history.ops.iter().filter(|op| {
+        matches!(&op.kind, OpKind::Send(send) if send.partition == partition) && op.outcome == Outcome::Ok && own.contains(&op.session)
+    });
+    written.filter_map(|op| Some(Duration::from_nanos(op.returned?.0))).filter(|at| during.contains(at)).min()
+}
+
 /// The times in which a client stood still or had no process, and whether it only stood still.
 fn stops(timeline: &Timeline) -> Vec<(&str, Range<u64>, bool)> {
     const KINDS: [&str; 6] =

@@ -5,7 +5,7 @@ mod cures;
 use super::spans::{self, Span, covered, joined, length, overlap, shown_length, tenths};
 use super::{Account, BrokerState, Cause, Cure, Entry, Facts, Kind, NOTABLE};
 use crate::fault::{is_cut, merged, phrase};
-use crate::text::{counted, list, short_time};
+use crate::text::{counted, list, seconds, short_time};
 use crate::{FaultLine, Timeline, outages};
 use broker_types::observation::PartitionChanged;
 use broker_types::{NodeId, Observation, TopicIdPartition, TopicName};
@@ -46,7 +46,10 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts) {
         };
         let waits: Vec<_> =
             outages.range(own.clone()).map(|(id, one)| (id.partition, vec![(one.from, one.to)])).collect();
-        if let Some((entry, index, span)) = worst(Kind::WithoutWrites, name, ["took no writes"; 2], &waits) {
+        if let Some((mut entry, index, span)) = worst(Kind::WithoutWrites, name, ["took no writes"; 2], &waits) {
+            if let Some(at) = outages::first_write_of_runner(timeline, id(index), span.0..span.1) {
+                entry.sentence += &format!(" This leaves out trial's own records: {name}-{index} took one at {}.", seconds(at));
+            }
             account.add_time(Entry { causes: cluster.parts_of_outage(id(index), span), ..entry });
         }
         let without_leader = each(&|states| cluster.without_leader(states));

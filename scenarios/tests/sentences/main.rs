@@ -60,6 +60,12 @@ fn partitions(timeline: &Timeline, list: &str) -> Vec<TopicIdPartition> {
     known.into_iter().filter(|partition| names.contains(&timeline.partition_name(*partition).as_str())).collect()
 }
 
+/// `This leaves out trial's own records: orders-0 took one at 34.6 s.`
+fn named_exception(report: &RunReport, partition: TopicIdPartition) -> Option<Duration> {
+    let start = format!("own records: {} took one at ", report.timeline.partition_name(partition));
+    report.timeline.account.as_ref()?.entries.iter().find_map(|entry| between(&entry.sentence, &start, " s.")).map(time)
+}
+
 /// `orders-0 took no writes for 26.3 s (4.0 s to 30.3 s).`
 fn check_outage(report: &RunReport, line: &str) -> bool {
     let Some((names, rest)) = line.split_once(" took no writes for ") else { return false };
@@ -70,10 +76,13 @@ fn check_outage(report: &RunReport, line: &str) -> bool {
     let (from, to) = (time(from) + Duration::from_millis(100), time(to));
     for partition in partitions(&report.timeline, names.trim()) {
         let acked = report.timeline.history.ops.iter().filter(|op| op.outcome == Outcome::Ok);
-        let inside = acked.filter(|op| matches!(&op.kind, OpKind::Send(send) if send.partition == partition));
-        let inside = inside.filter_map(|op| op.returned).map(|at| Duration::from_nanos(at.0));
-        let inside: Vec<Duration> = inside.filter(|at| *at > from && *at < to).collect();
-        assert!(inside.is_empty(), "{line}: acknowledged at {inside:?}");
+        let sends = acked.filter(|op| matches!(&op.kind, OpKind::Send(send) if send.partition == partition));
+        for op in sends {
+            let at = Duration::from_nanos(account::returned(op));
+            let is_own = report.timeline.context.session_name(op.session) == "runner";
+            let is_named = || named_exception(report, partition).is_some_and(|first| first <= at);
+            assert!(at <= from || at >= to || is_own && is_named(), "{line}: acknowledged at {at:?}");
+        }
     }
     true
 }
@@ -185,6 +194,17 @@ fn no_sentence_of_the_catalog_or_the_swarm_contradicts_the_observations() {
     let catalog = scenarios::file::list_catalog();
     let named = catalog.iter().filter(|entry| entry.is_default()).map(|entry| (entry.name.as_str(), 1));
     check_all(&named.chain((1..=draws).map(|seed| ("swarm", seed))).collect::<Vec<_>>());
+}
+
+#[test]
+fn an_outage_names_a_canary_that_the_partition_took_meanwhile() {
+    for (name, topic, has_canary) in [("canary-during-an-outage.toml", "copies-0", true), ("leader-down.toml", "orders-0", false)] {
+        let report = run(name, 1);
+        let text = reports::terminal::render(&report, false, false);
+        assert!(text.contains("took no writes"), "{text}");
+        assert_eq!(named_exception(&report, partitions(&report.timeline, topic)[0]).is_some(), has_canary, "{text}");
+        check_run(&report);
+    }
 }
 
 #[test]
