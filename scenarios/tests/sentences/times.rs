@@ -103,7 +103,10 @@ fn registrations(topic: &Topic<'_>) {
         if keys(op.invoked.0 / TICK, returned(op) / TICK).any(|key| leaderless.contains(&key))
             && returned(op) - op.invoked.0 < 100 * TICK
         {
-            let _ = keys(0, op.invoked.0 / TICK).all(|key| leaderless.remove(&key));
+            // If no new leader was there to answer, the old one has worked until the answer.
+            let is_from_old_leader = leaderless.contains(&(send.partition.partition, returned(op) / TICK));
+            let until = if is_from_old_leader { returned(op) } else { op.invoked.0 };
+            let _ = keys(0, until / TICK).all(|key| leaderless.remove(&key));
         }
     }
     if !timeline.faults.is_empty() {
