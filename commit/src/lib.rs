@@ -4,7 +4,7 @@
 //! so call them in `main.rs`.
 
 use proc_macro::TokenStream;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The first 12 digits of the commit as a `&'static str`; `unknown` without git or without a repository.
@@ -33,9 +33,16 @@ fn tracked(text: &str) -> TokenStream {
     format!("{{ {} {text:?} }}", includes.concat()).parse().expect("the block is valid Rust")
 }
 
+/// The folder of this project. Cargo does not compile these macros again in a moved or copied clone, so the caller's place comes first.
+fn sources() -> Option<PathBuf> {
+    let caller = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());
+    let is_ours = |folder: &&Path| ["commit/Cargo.toml", "scenarios/Cargo.toml"].iter().all(|file| folder.join(file).is_file());
+    caller.ancestors().find(is_ours).or(Path::new(env!("CARGO_MANIFEST_DIR")).parent()).map(Path::to_owned)
+}
+
 fn git(arguments: &[&str]) -> Option<String> {
     // Without `--git-dir`, a copy of the sources inside another repository would get the commit of that one.
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name(".git");
+    let repository = sources()?.join(".git");
     let output = Command::new("git").arg("--git-dir").arg(repository).args(arguments).output().ok()?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
 }
