@@ -15,6 +15,9 @@ const TRAINING_RUNS: &str = "80";
 /// With the default of 3000, hot functions grow until LLVM needs more than 20 minutes for one crate.
 const LESS_INLINING: &str = "-Cllvm-args=-hot-callsite-threshold=400";
 
+/// With counters and fat LTO, this one pass of LLVM can take longer than all others together.
+const NO_SLP_VECTORIZER: &str = "-Cno-vectorize-slp";
+
 /// An environment variable with flags for the compiler.
 pub(crate) type Flags = (&'static str, String);
 
@@ -63,7 +66,7 @@ pub(crate) fn train(
     hash.write(&std::fs::read(out.join("merged"))?);
     let counters = out.join(format!("{:x}.profdata", hash.finish()));
     std::fs::rename(out.join("merged"), &counters)?;
-    Ok(variable(&[&format!("-Cprofile-use={}", counters.display())]))
+    Ok(variable(&[&format!("-Cprofile-use={}", counters.display()), NO_SLP_VECTORIZER]))
 }
 
 /// The flags of a program that writes its counters to `folder`.
