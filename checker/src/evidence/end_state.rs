@@ -41,6 +41,10 @@ pub struct EndState {
     pub idle: Option<Idle>,
     /// The base offset of each replica's active segment when that time began.
     pub active_when_idle: BTreeMap<(TopicIdPartition, NodeId), Offset>,
+    /// Each replica's first dirty offset shortly before that time ended. Empty if it ended early, because no cleaner was at work.
+    pub cleaned_earlier: BTreeMap<(TopicIdPartition, NodeId), Offset>,
+    /// How many logs a broker can clean at once. 0 counts as 1.
+    pub cleaner_threads: u64,
 }
 
 /// One partition at the end.

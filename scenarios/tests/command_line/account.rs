@@ -97,6 +97,11 @@ fn many_partitions_get_one_row_for_each_topic_and_one_line_for_a_fencing() {
 }
 
 #[test]
+fn a_cleaner_that_is_still_at_work_is_not_judged() {
+    User::new().sees("run slow-cleaner.toml --seed 1", 0, &["Not judged (no-evidence)", "cleanup-progress"]);
+}
+
+#[test]
 fn a_move_ends_when_its_replica_is_in_sync() {
     let text = User::new().sees("run throttled-move.toml --seed 1", 0, &["the move of orders-0 ends"]);
     assert!(!text.contains("until 20."), "{text}");

@@ -15,10 +15,12 @@ pub(crate) fn check(partition: &PartitionEnd, idle: Idle, end: &EndState, ctx: &
         // Retention can start a new segment at any moment, so the cleaner has had time only for those before this one.
         let active = end.active_when_idle.get(&(partition.partition, replica.node));
         let sealed = &segments[..segments.partition_point(|segment| active.is_none_or(|base| segment.base < *base))];
-        let overdue = [
-            overdue_deletion(replica, &segments, rules, idle),
-            rules.compaction.and_then(|rules| overdue_cleaning(replica, sealed, rules, idle)),
-        ];
+        let mut dirty = rules.compaction.and_then(|rules| overdue_cleaning(replica, sealed, rules, idle));
+        if dirty.take_if(|_| lacked_time(partition, replica, end)).is_some() {
+            out.lacks_evidence(CLEANUP_PROGRESS);
+        }
+
+        let overdue = [overdue_deletion(replica, &segments, rules, idle), dirty];
         let was_done = replica.log_start > Offset(0) || replica.cleaned.is_some();
         out.opportunity(CLEANUP_PROGRESS, u64::from(was_done || overdue.iter().any(Option::is_some)));
         for what in overdue.into_iter().flatten() {
@@ -28,6 +30,19 @@ pub(crate) fn check(partition: &PartitionEnd, idle: Idle, end: &EndState, ctx: &
             });
         }
     }
+}
+
+/// Whether the cleaner was still working off old records when the run ended: in this log, or with all its threads in others.
+///
+/// Kafka promises no speed of cleaning. A cleaner that repeats itself, or that only follows new writes, has had enough time.
+fn lacked_time(partition: &PartitionEnd, replica: &ReplicaEnd, end: &EndState) -> bool {
+    let has_advanced = |log: &&PartitionEnd| {
+        let key = (log.partition, replica.node);
+        let now = log.replicas.iter().find(|one| one.node == replica.node).and_then(|one| one.cleaned);
+        let old_end = end.active_when_idle.get(&key).copied();
+        end.cleaned_earlier.get(&key).is_some_and(|earlier| Some(*earlier) < now.min(old_end))
+    };
+    has_advanced(&partition) || end.partitions.iter().filter(has_advanced).count() as u64 >= end.cleaner_threads.max(1)
 }
 
 struct Segment {

@@ -143,6 +143,29 @@ fn no_cleanup_is_overdue_before_its_time() {
 }
 
 #[test]
+fn a_dirty_log_is_not_judged_only_while_its_cleaner_works_off_old_records() {
+    // Partition 2 is overdue on node 1. One log is cleaned up to offset 20, and was up to `earlier`.
+    let violations_and_unjudged = |index: usize, node: usize, earlier, active, threads| {
+        let result = judge(&ctx(), |end| {
+            written(&mut end.partitions[2].replicas[0], [60_000, 49_999, 99_900]);
+            let log = &mut end.partitions[index];
+            log.replicas[node - 1].cleaned = Some(Offset(20));
+            let key = (log.partition, log.replicas[node - 1].node);
+            end.cleaned_earlier.insert(key, Offset(earlier));
+            end.active_when_idle.insert(key, Offset(active));
+            end.cleaner_threads = threads;
+        });
+        (result.violations.len(), result.not_judged.len())
+    };
+    assert_eq!(violations_and_unjudged(2, 1, 15, 30, 2), (0, 1), "the log itself advances");
+    assert_eq!(violations_and_unjudged(0, 1, 15, 30, 1), (0, 1), "another log has the only thread");
+    assert_eq!(violations_and_unjudged(0, 1, 15, 30, 2), (1, 0), "a thread is free");
+    assert_eq!(violations_and_unjudged(2, 1, 20, 30, 1), (1, 0), "the cleaner repeats itself");
+    assert_eq!(violations_and_unjudged(0, 1, 15, 15, 1), (1, 0), "the cleaner only follows new writes");
+    assert_eq!(violations_and_unjudged(2, 2, 15, 30, 1), (1, 0), "only another broker is busy");
+}
+
+#[test]
 fn the_cleaner_is_late_only_for_segments_that_were_sealed_when_the_idle_time_began() {
     let outcome = |active: i64| {
         let result = judge(&ctx(), |end| {

@@ -84,7 +84,7 @@ pub(super) fn read_replica(disk: &DiskSnapshot, folder: &str, node: NodeId, high
     }
 }
 
-fn cleaned(disk: &DiskSnapshot, folder: &str) -> Option<Offset> {
+pub(super) fn cleaned(disk: &DiskSnapshot, folder: &str) -> Option<Offset> {
     super::checkpoints::entry(&|path| disk.read(path), folder, "cleaner-offset-checkpoint")
 }
 

@@ -1,6 +1,6 @@
 //! The state of the cluster at the end of a run: what its nodes report, and what is on their disks.
 
-use super::replica_files::{named, read_replica};
+use super::replica_files::{cleaned, named, read_replica};
 use super::{Cluster, DATA};
 use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, Offset, TopicIdPartition};
@@ -106,18 +106,24 @@ impl Cluster {
 
     /// The base offset of the newest segment of each replica on a running node.
     pub(crate) fn active_segments(&self) -> BTreeMap<(TopicIdPartition, NodeId), Offset> {
-        let mut active = BTreeMap::new();
+        self.of_each_replica(&|disk, folder| named(disk, folder, ".log").pop().map(Offset))
+    }
+
+    /// The offset up to which each replica on a running node is compacted.
+    pub(crate) fn cleaned_offsets(&self) -> BTreeMap<(TopicIdPartition, NodeId), Offset> {
+        self.of_each_replica(&|disk, folder| cleaned(disk, folder).or_else(|| named(disk, folder, ".log").first().copied().map(Offset)))
+    }
+
+    /// `read` gets a replica's disk and folder.
+    fn of_each_replica(&self, read: &dyn Fn(&sim::DiskSnapshot, &str) -> Option<Offset>) -> BTreeMap<(TopicIdPartition, NodeId), Offset> {
+        let mut all = BTreeMap::new();
         for (node, host) in self.hosts.iter().filter(|(node, _)| is_up(self, **node)) {
             let disk = self.world.disk_snapshot(*host);
             self.shared.view(|view| {
                 for (id, _) in view.partitions.iter().filter(|(_, state)| state.replicas.contains(node)) {
-                    let base = named(&disk, &view.folder(*node, *id), ".log").pop();
-                    active.extend(base.map(|base| ((*id, *node), Offset(base))));
+                    all.extend(read(&disk, &view.folder(*node, *id)).map(|offset| ((*id, *node), offset)));
                 }
-            });
-        }
-        active
-    }
+            }); } all }
 }
 
 /// The quorum as each running controller sees it.

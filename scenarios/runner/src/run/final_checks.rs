@@ -14,14 +14,17 @@ use crate::recorder::{Sending, digest, moment, outcome, value_bytes};
 use crate::workload::{self, ProducerIds};
 use broker_client::{Acks, Producer, ProducerConfig, Record};
 use broker_types::lean::LeanCollect;
-use broker_types::{Mark, TopicIdPartition, TopicName, TopicPartition, WallTime};
+use broker_types::{Mark, NodeId, Offset, TopicIdPartition, TopicName, TopicPartition, WallTime};
 use bytes::Bytes;
 use checker::{Awaited, Canary, Convergence, EndState, Idle, Outcome};
 use scenarios_file::{Isolation, Topic};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// For how much longer a run waits for a log cleaner that is still at work.
 const LONGEST_CLEANING: Duration = Duration::from_secs(600);
+/// A cleaner that has not advanced in this last part of the wait has stopped.
+const RECENT: Duration = Duration::from_secs(60);
 
 /// Collects the evidence that a run ends with.
 pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
@@ -73,9 +76,10 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
         wait_for_moves(setup).await;
     }
     let active_when_idle = time_for_cleanup.map(|_| cluster.active_segments()).unwrap_or_default();
-    let idle = match time_for_cleanup {
-        Some(time) => Some(wait_for_cleanup(cluster, time).await),
-        None => None,
+    let idle = time_for_cleanup.map(|_| idle_from_now(cluster));
+    let cleaned_earlier = match time_for_cleanup {
+        Some(time) => wait_for_cleanup(cluster, time).await,
+        None => BTreeMap::new(),
     };
     if scenario.cluster.has_store() && cluster.shared.behavior().reports_facts() {
         cluster.settle_tiers(scenario).await;
@@ -98,8 +102,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     let state = EndState {
         groups,
         idle,
-        active_when_idle,
-        unrecovered,
+        active_when_idle, cleaned_earlier, cleaner_threads: rules::cleaner_threads(scenario), unrecovered,
         readable: readable.results(),
         ..end_state(cluster, canaries, convergence)
     };
@@ -187,19 +190,28 @@ async fn wait_for_moves(setup: &Setup) {
     let _ = world.wait_for(deadline, Duration::from_secs(1), || !hosts.values().any(is_moving)).await;
 }
 
-/// Gives the brokers time for retention and compaction while nothing is written.
-async fn wait_for_cleanup(cluster: &Cluster, time: Duration) -> Idle {
+fn idle_from_now(cluster: &Cluster) -> Idle {
     let clocks = cluster.hosts.values().filter_map(|host| Some(cluster.world.env(*host)?.wall()));
     let WallTime(since_ms) = clocks.min().unwrap_or(WallTime(0));
+    Idle { since_ms }
+}
+
+/// Gives the brokers time for retention and compaction while nothing is written. Returns [`EndState::cleaned_earlier`].
+async fn wait_for_cleanup(cluster: &Cluster, time: Duration) -> BTreeMap<(TopicIdPartition, NodeId), Offset> {
     // With a small map or a low rate, the cleaner needs many passes.
     let cleanings = || cluster.shared.view(|view| view.marks.get(&Mark::LogCleaned).copied());
     let deadline = cluster.world.now() + time + LONGEST_CLEANING;
-    loop {
+    while cluster.world.now() + time * 2 <= deadline {
         let before = cleanings();
         cluster.world.sleep(time).await;
-        if cleanings() == before || cluster.world.now() + time > deadline {
-            break;
+        if cleanings() == before {
+            return BTreeMap::new();
         }
     }
-    Idle { since_ms }
+
+    // The last round can be the only one, so progress at its start does not show that a cleaner lacked time.
+    cluster.world.sleep(time.saturating_sub(RECENT)).await;
+    let earlier = cluster.cleaned_offsets();
+    cluster.world.sleep(time.min(RECENT)).await;
+    earlier
 }

@@ -107,9 +107,14 @@ pub(super) fn time_for_cleanup(scenario: &Scenario) -> Option<Duration> {
     // As in Kafka, the cleaner gives up a damaged log until its broker restarts.
     let may_give_up = scenario.actions().any(|action| action.word() == "bit-rot")
         || scenario.cluster.config.get("log.cleaner.enable").is_some_and(|value| value.to_string().trim() == "false")
-        || all_values(scenario, "log.cleaner.threads", 1).contains(&0);
+        || cleaner_threads(scenario) == 0;
     let longest = |key: &str, default| all_values(scenario, key, default).into_iter().max().unwrap_or(default);
     time_limits::cleanup_rounds(longest).filter(|_| is_needed && !may_give_up)
+}
+
+/// The fewest threads that a log cleaner has during the run.
+pub(super) fn cleaner_threads(scenario: &Scenario) -> u64 {
+    all_values(scenario, "log.cleaner.threads", 1).into_iter().min().unwrap_or(1)
 }
 
 /// Whether `cleanup-progress` waits for this cleanup. `remote-progress` judges that of tiered topics.
