@@ -36,7 +36,8 @@ fn tracked(text: &str) -> TokenStream {
 /// The folder of this project. Cargo does not compile these macros again in a moved or copied clone, so the caller's place comes first.
 fn sources() -> Option<PathBuf> {
     let caller = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());
-    let is_ours = |folder: &&Path| ["commit/Cargo.toml", "scenarios/Cargo.toml"].iter().all(|file| folder.join(file).is_file());
+    let is_ours =
+        |folder: &&Path| ["commit/Cargo.toml", "scenarios/Cargo.toml"].iter().all(|file| folder.join(file).is_file());
     caller.ancestors().find(is_ours).or(Path::new(env!("CARGO_MANIFEST_DIR")).parent()).map(Path::to_owned)
 }
 

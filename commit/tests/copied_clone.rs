@@ -26,9 +26,12 @@ commit_and_run
 
 #[test]
 fn a_copy_names_its_own_commit() {
-    let output = watchdog::command("sh").current_dir(env!("CARGO_TARGET_TMPDIR")).args(["-ec", SCRIPT]).output().unwrap();
+    let output =
+        watchdog::command("sh").current_dir(env!("CARGO_TARGET_TMPDIR")).args(["-ec", SCRIPT]).output().unwrap();
     let printed = String::from_utf8_lossy(&output.stdout);
-    let [first, first_head, second, second_head] = printed.lines().collect::<Vec<_>>()[..] else { panic!("{output:?}") };
+    let [first, first_head, second, second_head] = printed.lines().collect::<Vec<_>>()[..] else {
+        panic!("{output:?}")
+    };
     assert_ne!(first_head, second_head);
     assert_eq!((first, second), (first_head, second_head));
 }

@@ -81,10 +81,16 @@ pub(crate) fn with_facts(timeline: &Timeline, observed: &[Observed]) -> BTreeMap
 }
 
 /// When the partition first acknowledged a canary or an input in that time. That ends no outage, because the user's producer still waits.
-pub(crate) fn first_write_of_runner(timeline: &Timeline, partition: TopicIdPartition, during: Range<Duration>) -> Option<Duration> {
+pub(crate) fn first_write_of_runner(
+    timeline: &Timeline,
+    partition: TopicIdPartition,
+    during: Range<Duration>,
+) -> Option<Duration> {
     let own = timeline.runners_sessions();
     let written = timeline.history.ops.iter().filter(|op| {
-        matches!(&op.kind, OpKind::Send(send) if send.partition == partition) && op.outcome == Outcome::Ok && own.contains(&op.session)
+        matches!(&op.kind, OpKind::Send(send) if send.partition == partition)
+            && op.outcome == Outcome::Ok
+            && own.contains(&op.session)
     });
     written.filter_map(|op| Some(Duration::from_nanos(op.returned?.0))).filter(|at| during.contains(at)).min()
 }

@@ -83,7 +83,9 @@ fn well() -> EndState {
         }],
         unrecovered: None,
         clients: 1,
-        active_when_idle: Default::default(), cleaned_earlier: Default::default(), cleaner_threads: 1,
+        active_when_idle: Default::default(),
+        cleaned_earlier: Default::default(),
+        cleaner_threads: 1,
         client_failures: Vec::new(),
         idle: Some(cleanup::IDLE),
     }

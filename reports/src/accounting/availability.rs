@@ -48,7 +48,8 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts) {
             outages.range(own.clone()).map(|(id, one)| (id.partition, vec![(one.from, one.to)])).collect();
         if let Some((mut entry, index, span)) = worst(Kind::WithoutWrites, name, ["took no writes"; 2], &waits) {
             if let Some(at) = outages::first_write_of_runner(timeline, id(index), span.0..span.1) {
-                entry.sentence += &format!(" This leaves out trial's own records: {name}-{index} took one at {}.", seconds(at));
+                entry.sentence +=
+                    &format!(" This leaves out trial's own records: {name}-{index} took one at {}.", seconds(at));
             }
             account.add_time(Entry { causes: cluster.parts_of_outage(id(index), span), ..entry });
         }

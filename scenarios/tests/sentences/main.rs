@@ -198,7 +198,9 @@ fn no_sentence_of_the_catalog_or_the_swarm_contradicts_the_observations() {
 
 #[test]
 fn an_outage_names_a_canary_that_the_partition_took_meanwhile() {
-    for (name, topic, has_canary) in [("canary-during-an-outage.toml", "copies-0", true), ("leader-down.toml", "orders-0", false)] {
+    for (name, topic, has_canary) in
+        [("canary-during-an-outage.toml", "copies-0", true), ("leader-down.toml", "orders-0", false)]
+    {
         let report = run(name, 1);
         let text = reports::terminal::render(&report, false, false);
         assert!(text.contains("took no writes"), "{text}");

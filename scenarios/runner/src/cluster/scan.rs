@@ -111,11 +111,16 @@ impl Cluster {
 
     /// The offset up to which each replica on a running node is compacted.
     pub(crate) fn cleaned_offsets(&self) -> BTreeMap<(TopicIdPartition, NodeId), Offset> {
-        self.of_each_replica(&|disk, folder| cleaned(disk, folder).or_else(|| named(disk, folder, ".log").first().copied().map(Offset)))
+        self.of_each_replica(&|disk, folder| {
+            cleaned(disk, folder).or_else(|| named(disk, folder, ".log").first().copied().map(Offset))
+        })
     }
 
     /// `read` gets a replica's disk and folder.
-    fn of_each_replica(&self, read: &dyn Fn(&sim::DiskSnapshot, &str) -> Option<Offset>) -> BTreeMap<(TopicIdPartition, NodeId), Offset> {
+    fn of_each_replica(
+        &self,
+        read: &dyn Fn(&sim::DiskSnapshot, &str) -> Option<Offset>,
+    ) -> BTreeMap<(TopicIdPartition, NodeId), Offset> {
         let mut all = BTreeMap::new();
         for (node, host) in self.hosts.iter().filter(|(node, _)| is_up(self, **node)) {
             let disk = self.world.disk_snapshot(*host);
@@ -123,7 +128,10 @@ impl Cluster {
                 for (id, _) in view.partitions.iter().filter(|(_, state)| state.replicas.contains(node)) {
                     all.extend(read(&disk, &view.folder(*node, *id)).map(|offset| ((*id, *node), offset)));
                 }
-            }); } all }
+            });
+        }
+        all
+    }
 }
 
 /// The quorum as each running controller sees it.

@@ -102,7 +102,10 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     let state = EndState {
         groups,
         idle,
-        active_when_idle, cleaned_earlier, cleaner_threads: rules::cleaner_threads(scenario), unrecovered,
+        active_when_idle,
+        cleaned_earlier,
+        cleaner_threads: rules::cleaner_threads(scenario),
+        unrecovered,
         readable: readable.results(),
         ..end_state(cluster, canaries, convergence)
     };
