@@ -44,8 +44,9 @@ for part in "$@"; do
       use "$work/clone/bin"
       ;;
     git)
-      RUSTFLAGS='--cfg madsim' cargo install --locked --target-dir "$CARGO_TARGET_DIR" --git "$url" scenarios broker-server \
-        --root "$work/git" "${profile[@]}"
+      # Cargo would not compile a crate again that the folder has from another commit.
+      RUSTFLAGS='--cfg madsim' cargo install --locked --target-dir "$CARGO_TARGET_DIR/from-git/$commit" \
+        --git "$url" scenarios broker-server --root "$work/git" "${profile[@]}"
       use "$work/git/bin"
       ;;
     dist)

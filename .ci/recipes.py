@@ -24,6 +24,11 @@ def git(folder, *words):
     return subprocess.check_output(["git", "-C", folder, *words], text=True).strip()
 
 
+COMMIT: str = git(ROOT, "rev-parse", "HEAD")
+# `cargo install --git` does not compile a crate again that its folder has from another commit. install.sh uses this one too.
+BUILDS: Path = ROOT / "target" / "from-git" / COMMIT
+
+
 def copy(source, target):
     if source.exists():
         shutil.copytree(source, target, dirs_exist_ok=True)
@@ -53,8 +58,10 @@ class Pipeline:
         if sys.argv[1:] and "cargo install" in script:
             variables["PROGRAM"] = Path(sys.argv[1]).resolve()
             script = 'install -D "$PROGRAM" kafka-trial/bin/trial'
-        variables |= {"TRIAL_REPOSITORY": ROOT.as_uri(), "TRIAL_COMMIT": git(ROOT, "rev-parse", "HEAD")}
-        variables |= {"SEEDS": 4, "STORE": self.store, "CARGO_TARGET_DIR": ROOT / "target"}
+        elif "cargo install" in script:
+            script += f"\nkafka-trial/bin/trial --version | grep -F {COMMIT[:12]}"
+        variables |= {"TRIAL_REPOSITORY": ROOT.as_uri(), "TRIAL_COMMIT": COMMIT}
+        variables |= {"SEEDS": 4, "STORE": self.store, "CARGO_TARGET_DIR": BUILDS}
         outer = {key: text for key, text in os.environ.items() if not key.startswith(("CI_", "BUILDKITE", "GITHUB_"))}
         env = outer | {key: str(value) for key, value in variables.items()}
         has_passed = subprocess.run(["bash", "-ec", script], cwd=folder, env=env, check=False).returncode == 0
