@@ -161,3 +161,22 @@ fn a_violation_is_explained_with_the_topic_that_had_its_name() {
         assert_eq!(reports::life_in(&report, &record).unwrap()[0].at.as_secs() < 5, is_former);
     }
 }
+
+/// A campaign ends a run as hung if this time stands still.
+#[test]
+fn the_status_advances_while_the_run_waits_for_the_log_cleaner() {
+    let text = r#"
+name = "idle"
+cluster = { config = { "log.retention.check.interval.ms" = 15000 } }
+topic = [{ name = "orders", config = { "cleanup.policy" = "compact" } }]
+workload = [{ produce = { topic = "orders", rate = "5/s" } }]
+run = { duration = "2s" }
+"#;
+    let options = Options::default();
+    let report = run(&file::parse("test", text).unwrap(), 7, &options);
+    assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reasons);
+
+    // The report also counts the start of the cluster.
+    let shown = options.status.simulated_ms.load(std::sync::atomic::Ordering::Relaxed);
+    assert!(shown > 30_000 && shown + 15_000 > report.simulated_ms, "{shown} of {} ms", report.simulated_ms);
+}

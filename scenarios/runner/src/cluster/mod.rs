@@ -59,7 +59,7 @@ use requests::RequestFaults;
 use scenarios_file::Scenario;
 use sim::{HostId, Incarnation, World};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use tokio::sync::oneshot;
 
 /// The first log directory of every node, each on its own disk.
@@ -80,6 +80,8 @@ pub struct Shared {
     pub members: Members,
     sample: traffic::Sample,
     first_software: Arc<dyn NodeSoftware>,
+    /// Is called with the time of each fact that a node reports.
+    pub(crate) on_fact: OnceLock<Box<dyn Fn(sim::SimTime) + Send + Sync>>,
 }
 
 struct Inner {
@@ -142,6 +144,7 @@ impl Shared {
             members: Members::default(),
             sample: traffic::Sample::default(),
             first_software,
+            on_fact: OnceLock::new(),
             inner: Mutex::new(Inner {
                 view: View::default(),
                 judge: Some(judge),
@@ -753,6 +756,10 @@ impl WorldObserver {
 impl Observer for WorldObserver {
     fn observe(&self, fact: Observation) {
         let at = self.world.now();
+        if let Some(on_fact) = self.shared.on_fact.get() {
+            on_fact(at);
+        }
+
         // Only the judge needs the places of these facts. The events of the trace and the reports get them when they are committed.
         if matches!(fact, Observation::CoordinatorWrote(_) | Observation::CoordinatorRestored(_)) {
             encode(&fact, |payload| self.world.trace().absorb(at, payload));

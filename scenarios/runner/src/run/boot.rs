@@ -21,6 +21,7 @@ use checker::{PartitionRules, TopicAsk};
 use scenarios_file::{Scenario, Workload};
 use sim::{HostId, World};
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -72,6 +73,12 @@ pub(super) fn start_nodes(
             shared.judge(|judge| judge.context_mut().patience = time_limits::patience(&scenario, delay));
         });
     }
+
+    // The runner sleeps through long waits. Nodes can compute for minutes in them, which must not look like a hang.
+    let status = options.status.clone();
+    shared
+        .on_fact
+        .get_or_init(|| Box::new(move |at| status.simulated_ms.store(moment(at).0 / 1_000_000, Ordering::Relaxed)));
 
     let cluster = Cluster::build(world.clone(), &scenario, shared.clone());
     let (stop, stopping) = watch::channel(false);
