@@ -221,9 +221,11 @@ def freeze_broker(broker: Path, out: Path, version: int) -> None:
         (data / "ended-ms.txt").write_text(str(time.time_ns() // 1_000_000))
 
     for name, ending in ENDINGS.items():
-        freeze_dev(broker, out / name, ending, version)
-        record_end(out / name)
-        if version >= 3:
+        # Version 5 has the data directories of version 4. Its store has an identity, and `broker dev` may print more.
+        if version < 5 or name == "stopped":
+            freeze_dev(broker, out / name, ending, version)
+            record_end(out / name)
+        if version in (3, 4):
             freeze_secured(broker, out / f"secured-{name}", ending)
             record_end(out / f"secured-{name}")
         if version >= 4:
