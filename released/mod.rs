@@ -1,4 +1,6 @@
 //! Reads what `freeze.py` recorded of each release. The tests of both programs include this module.
+//!
+//! A release has only what differs from the earlier ones, so a test must read all of them.
 #![allow(dead_code, reason = "each test uses a part of this module")]
 
 use serde_json::Value;
@@ -8,8 +10,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
 
-/// Each release, with the version of its data directories and run folders. Of version 1, only the data is kept.
-const RELEASES: [(&str, u8); 4] = [("7e41871", 1), ("154ba51", 2), ("55cbfc5", 3), ("7e3fd76", 4)];
+/// Each release, with the version of its run folders. Of version 1, only the data is kept.
+const RELEASES: [(&str, u8); 5] = [("7e41871", 1), ("154ba51", 2), ("55cbfc5", 3), ("7e3fd76", 4), ("e153dd3", 5)];
 
 /// The root of the repository.
 pub fn root() -> &'static Path {
@@ -28,6 +30,13 @@ pub fn unpacked(program: &str, versions: impl RangeBounds<u8>) -> impl Iterator<
         assert!(Command::new("tar").arg("-xmzf").arg(archive).current_dir(&dir).status().unwrap().success());
         dir
     })
+}
+
+/// The same for those of them that have this sample. At least one must have it.
+pub fn unpacked_with(program: &str, versions: impl RangeBounds<u8>, sample: &str) -> Vec<TempDir> {
+    let dirs: Vec<_> = unpacked(program, versions).filter(|dir| dir.path().join(sample).exists()).collect();
+    assert!(!dirs.is_empty(), "no release has {sample}");
+    dirs
 }
 
 pub fn json(path: &Path) -> Value {

@@ -4,11 +4,13 @@
 mod examples;
 #[path = "../../../released/mod.rs"]
 mod frozen;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod guests;
 mod paths;
 #[path = "../../../broker/env/tests/watchdog/mod.rs"]
 mod watchdog;
 
-use frozen::{assert_kept, json, unpacked};
+use frozen::{assert_kept, json, unpacked, unpacked_with};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -85,7 +87,7 @@ fn flags_are_read_from_wrapped_help() {
 /// schemas.rs compares the current schemas with the output.
 #[test]
 fn json_fields_are_kept() {
-    for release in frozen::releases(2..) {
+    for release in frozen::releases(2..).filter(|release| release.join("schemas").exists()) {
         for name in stems(&release.join("schemas")) {
             let read = |dir: &Path| {
                 fields(&json(&dir.join(format!("schemas/{name}.json"))), &["type", "enum", "const", "required"])
@@ -97,18 +99,28 @@ fn json_fields_are_kept() {
 
 #[test]
 fn scenarios_keep_their_names_and_their_grammar() {
+    let (catalog, mut checked) = (column(&trial_json(frozen::root(), "scenario list", 0), "name"), BTreeSet::new());
     for dir in unpacked("trial", ..) {
         let dir = dir.path();
         let names = stems(&dir.join("catalog"));
-        assert_kept("the catalog", &names, &column(&trial_json(dir, "scenario list", 0), "name"));
-        let files: String = names.iter().map(|name| format!(" catalog/{name}.toml")).collect();
-        trial(dir, &format!("scenario check{files}"), &[0]);
+        assert_kept("the catalog", &names, &catalog);
+        let mut files: Vec<_> = names.iter().map(|name| format!("catalog/{name}.toml")).collect();
+        files.retain(|file| checked.insert(std::fs::read(dir.join(file)).unwrap()));
+        trial(dir, &format!("scenario check {}", files.join(" ")), &[0]);
     }
     for dir in unpacked("trial", 2..) {
         let dir = dir.path();
         let [released, current] = [json(&dir.join("scenario-schema.json")), trial_json(dir, "scenario schema", 0)]
             .map(|schema| fields(&schema, &["type", "enum", "const"]));
         assert_kept("the grammar", &released, &current);
+    }
+}
+
+#[test]
+fn the_scenarios_among_the_examples_stay_valid() {
+    for dir in frozen::releases(5..).map(|release| release.join("examples/operators")).filter(|dir| dir.exists()) {
+        let files: String = stems(&dir).iter().map(|name| format!(" {name}.toml")).collect();
+        trial(&dir, &format!("scenario check{files}"), &[0]);
     }
 }
 
@@ -169,6 +181,19 @@ fn the_folder_of_a_run_is_replayed() {
 }
 
 #[test]
+fn the_spec_of_a_folder_chooses_its_seed() {
+    for dir in unpacked("trial", 5..) {
+        let file = dir.path().join("runs/no-fault/run.json");
+        let mut results = json(&file);
+        let seed = std::mem::replace(&mut results["seed"], "f".repeat(16).into());
+        std::fs::write(file, results.to_string()).unwrap();
+
+        let replayed = trial(dir.path(), "replay runs/no-fault --format json", &[0, 13]);
+        assert_eq!(serde_json::from_slice::<Value>(&replayed.stdout).unwrap()["seed"], seed);
+    }
+}
+
+#[test]
 fn the_folder_of_a_run_without_a_timeline_is_reported_as_it_was_written() {
     for dir in unpacked("trial", ..3) {
         let runs = dir.path().join("runs");
@@ -224,27 +249,25 @@ fn a_timeline_gives_the_results_and_the_page_of_its_run() {
 /// With another build the responses may differ (13), but the recorded requests must arrive.
 #[test]
 fn the_recording_of_outside_clients_is_replayed() {
-    for dir in unpacked("trial", 3..) {
+    for dir in unpacked("trial", 3..5) {
         let printed = String::from_utf8(trial(dir.path(), "replay runs/serve", &[0, 13]).stdout).unwrap();
         assert!(printed.contains("billing-in (") && printed.contains("billing-out ("), "{printed}");
     }
 }
 
-/// With another command the run differs (13), but its options must apply.
 #[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-fn the_options_of_a_simulated_command_are_replayed() {
-    for dir in unpacked("trial", 4..) {
-        let replayed = trial(dir.path(), "--format json replay runs/simulated -- true", &[13]);
-        let current: Value = serde_json::from_slice(&replayed.stdout).unwrap();
-        let line = current["reproduce"].as_str().unwrap();
-        assert!(line.contains("--copies orders:invoices") && line.contains("--instances 2"), "{line}");
+fn a_recording_keeps_its_check_and_its_assertions() {
+    for dir in unpacked("trial", 5..) {
+        let printed = String::from_utf8(trial(dir.path(), "replay runs/serve", &[10, 13]).stdout).unwrap();
+        for part in ["billing-in (", "billing-out (", "The check passed: checked", "failed: balanced"] {
+            assert!(printed.contains(part), "{part}: {printed}");
+        }
     }
 }
 
 #[test]
 fn the_folder_of_a_run_on_apache_kafka_keeps_its_version_and_its_log() {
-    for dir in unpacked("trial", 4..) {
+    for dir in unpacked_with("trial", 4.., "runs/kafka") {
         let refused = String::from_utf8(trial(dir.path(), "replay runs/kafka", &[2]).stderr).unwrap();
         assert!(refused.contains("replay runs/kafka --kafka 4.3.1"), "{refused}");
 
@@ -262,6 +285,24 @@ fn shards_are_merged_with_the_same_results() {
         let merged = trial_json(dir.path(), "merge shards --out merged", 10);
         assert_values_kept("merged", &json(&dir.path().join("merged.json")), &merged);
         trial(dir.path(), &format!("check {}", merged["failures"][0]["folder"].as_str().unwrap()), &[10]);
+    }
+}
+
+#[test]
+fn the_shards_of_a_hunt_keep_their_reduced_failure() {
+    for dir in unpacked("trial", 5..) {
+        let merged = trial_json(dir.path(), "merge hunt-shards --out merged", 10);
+        assert_values_kept("merged", &json(&dir.path().join("hunt-merged.json")), &merged);
+        assert_eq!(items(&merged["failures"][0]["rate"]["faults"]).count(), 1);
+    }
+}
+
+/// A merge leaves out each file that it cannot read.
+#[test]
+fn a_corpus_keeps_its_scenarios() {
+    for dir in unpacked("trial", 5..) {
+        trial(dir.path(), "merge corpus --corpus new", &[0]);
+        assert_kept("the corpus", &stems(&dir.path().join("corpus")), &stems(&dir.path().join("new")));
     }
 }
 

@@ -46,17 +46,22 @@ async fn assert_whole(client: &Client) {
 
 #[test]
 fn the_store_and_the_newer_groups_of_a_release_are_whole() {
+    let mut has_met_identity = false;
     for dir in frozen::unpacked("broker", 4..) {
         for name in ["tiered-stopped", "tiered-killed"] {
             let data = dir.path().join(name);
             assert!(!data.join("broker-1/orders-0/00000000000000000000.log").exists(), "only the store has it");
+            let written = identities(&data);
+            has_met_identity |= !written.is_empty();
             serve(&data, async |client| {
                 assert_whole(client).await;
                 let id = eventually(async || store_id(client).await).await;
                 assert!(data.join(format!("store/identity-{id}")).exists(), "the store is adopted");
+                assert!(written.iter().all(|kept| *kept == id), "the store was {written:?}, and is {id}");
             });
         }
     }
+    assert!(has_met_identity);
 }
 
 #[test]
@@ -78,6 +83,12 @@ fn the_store_of_a_release_is_served_but_not_adopted_while_it_lacks_an_object() {
             eventually(async || store_id(client).await).await;
         });
     }
+}
+
+/// The id of each identity in the store.
+fn identities(data: &Path) -> Vec<String> {
+    let names = data.join("store").read_dir().unwrap().map(|entry| entry.unwrap().file_name());
+    names.filter_map(|name| Some(name.to_str()?.strip_prefix("identity-")?.to_owned())).collect()
 }
 
 fn serve(data: &Path, test: impl AsyncFnOnce(&Client)) {

@@ -173,10 +173,11 @@ fn opens(name: &str) {
             assert_continues(&cluster.client(), Offset(5)).await;
         });
     }
-    for dir in frozen::unpacked("broker", 3..) {
-        in_the_real_world(assert_secured_whole(&dir.path().join(format!("secured-{name}"))));
+    let secured = format!("secured-{name}");
+    for dir in frozen::unpacked_with("broker", 3.., &secured) {
+        in_the_real_world(assert_secured_whole(&dir.path().join(&secured)));
     }
-    for dir in frozen::unpacked("broker", 2..) {
+    for dir in frozen::unpacked_with("broker", 2.., name) {
         in_the_real_world(async {
             let cluster = start(&dir.path().join(name), "").await;
             assert_whole(&cluster.client()).await;

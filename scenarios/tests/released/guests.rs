@@ -1,0 +1,58 @@
+//! The runs of simulated commands open. With another command or build a run differs (13), but what was stored must apply.
+
+use crate::frozen::unpacked;
+use crate::trial;
+use serde_json::Value;
+
+#[track_caller]
+fn assert_has(printed: &[u8], part: &str) {
+    let printed = String::from_utf8_lossy(printed);
+    assert!(printed.contains(part), "{part}: {printed}");
+}
+
+#[test]
+fn the_options_of_a_simulated_command_are_replayed() {
+    for dir in unpacked("trial", 4..) {
+        let replayed = trial(dir.path(), "--format json replay runs/simulated -- true", &[13]);
+        let current: Value = serde_json::from_slice(&replayed.stdout).unwrap();
+        let line = current["reproduce"].as_str().unwrap();
+        assert!(line.contains("--copies orders:invoices") && line.contains("--instances 2"), "{line}");
+    }
+}
+
+#[test]
+fn the_feed_the_check_and_the_machine_of_a_command_are_replayed() {
+    for dir in unpacked("trial", 5..) {
+        let dir = dir.path();
+        assert_has(&trial(dir, "replay runs/checked", &[2]).stderr, "--check 'echo checked'");
+
+        let check = "echo $(wc -l < $KAFKA_TRIAL_INPUT) records";
+        let mut replay = crate::watchdog::command(crate::TRIAL);
+        replay.args(["replay", "runs/checked", "--output", "printed", "--check", check, "--", "printenv", "LANG"]);
+        let replayed = replay.env("LANG", "POSIX").current_dir(dir).output().unwrap();
+        assert_eq!(replayed.status.code(), Some(13), "{replayed:?}");
+        assert_has(&replayed.stdout, "--feed orders");
+        assert_has(&replayed.stdout, "The check passed: 7 records");
+        // Only machine.json has the language of the recorded run.
+        assert_has(&std::fs::read(dir.join("printed")).unwrap(), "C.UTF-8");
+    }
+}
+
+#[test]
+fn a_system_is_replayed() {
+    for dir in unpacked("trial", 5..) {
+        let words = "replay runs/system --system system.toml";
+        assert_has(&trial(dir.path(), "replay runs/system", &[2]).stderr, words);
+        assert_has(&trial(dir.path(), words, &[0, 13]).stdout, "The check passed: booked");
+    }
+}
+
+/// The program is not a client, so the recorded run is inconclusive (11).
+#[test]
+fn a_bundle_runs_the_program_that_only_it_has() {
+    for dir in unpacked("trial", 5..) {
+        assert!(!dir.path().join("hello").exists());
+        trial(dir.path(), "replay --bundle bundle.tar --output printed -- ./hello", &[11, 13]);
+        assert_has(&std::fs::read(dir.path().join("printed")).unwrap(), "hello from the bundle");
+    }
+}
