@@ -105,7 +105,7 @@ impl PartitionView {
 }
 
 /// A history, with its operations by subject. Operations are indexes into the history.
-pub(crate) struct Index<'a> {
+pub struct Index<'a> {
     pub(crate) ops: &'a [Op],
     pub(crate) partitions: BTreeMap<TopicIdPartition, PartitionView>,
     pub(crate) transactions: Transactions,
@@ -132,7 +132,7 @@ pub(crate) struct Index<'a> {
 }
 
 impl<'a> Index<'a> {
-    pub(crate) fn new(history: &'a History, ctx: &'a Context) -> Self {
+    pub fn new(history: &'a History, ctx: &'a Context) -> Self {
         let ops = history.ops.as_slice();
         assert!(u32::try_from(ops.len()).is_ok_and(|count| count < EMPTY), "a history of 4 billion operations");
         let transactions = Transactions::new(ops);
@@ -251,7 +251,7 @@ impl<'a> Index<'a> {
     }
 
     /// The send of `value` to `partition`.
-    pub(crate) fn sender(&self, partition: TopicIdPartition, value: ValueId) -> Option<(u32, &'a Op, &'a Send)> {
+    pub fn sender(&self, partition: TopicIdPartition, value: ValueId) -> Option<(u32, &'a Op, &'a Send)> {
         // A record that went to a deleted topic, and then to its successor, has a send for each, one after the other.
         let mut sends = (self.sent.find(self.ops, value)?..).map_while(|at| {
             let op = self.ops.get(at as usize)?;

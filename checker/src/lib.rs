@@ -52,6 +52,8 @@ pub use evidence::summary::Lineage;
 pub use examples::{Example, example};
 pub use formats::jsonl::{read_history, read_recording, write_history, write_recording, write_recording_to};
 pub use formats::recorded::{Judged, Model, Options, judge_text};
+#[doc(hidden)]
+pub use index::Index;
 pub use judge::{NOT_ON_THE_WIRE, judge, judge_and_count, judge_log};
 pub use measures::gaps::{Gap, GroupGaps, PartitionGaps, group_gaps};
 pub use measures::harms::{Harm, Harmed, Why};
@@ -61,12 +63,9 @@ pub use promises::convergence::converged;
 pub use registry::{CHECKS, CheckInfo, Evidence, Insight};
 pub use steps::exchanges::{Exchange, Fetched};
 pub use steps::removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment, Tiering};
+pub use steps::restart::StoredReplica;
 pub use steps::tiers::copies::StoredCopy;
 pub use verdict::{
     AllowedFinding, CheckOutcome, CheckResult, NO_EVIDENCE, Progress, Subject, Verdict, Violation, verdict,
 };
 pub use white_box::WhiteBox;
-
-#[cfg(test)]
-mod tests;
-pub use steps::restart::StoredReplica;

@@ -120,7 +120,9 @@ pub fn find(graph: &DependencyGraph, work: u64) -> Found {
     find_with(graph, work, work / 10)
 }
 
-fn find_with(graph: &DependencyGraph, mut work: u64, work_for_one: u64) -> Found {
+/// Like [`find`], with a limit for each single search.
+#[doc(hidden)]
+pub fn find_with(graph: &DependencyGraph, mut work: u64, work_for_one: u64) -> Found {
     let all = Kinds::WW | Kinds::WR | Kinds::RW | Kinds::PROCESS | Kinds::REALTIME;
     let mut found = Found::default();
     let mut scratch = vec![UNSEEN; graph.nodes()];
@@ -326,7 +328,8 @@ impl Search {
 }
 
 /// Returns the kind of a cycle with these edges, or `None` if it has no data dependency.
-fn cycle_type(kinds: &[Kinds]) -> Option<CycleType> {
+#[doc(hidden)]
+pub fn cycle_type(kinds: &[Kinds]) -> Option<CycleType> {
     let has = |kind: Kinds| kinds.contains(&kind);
     let read_writes = kinds.iter().filter(|kind| **kind == Kinds::RW).count();
     let next = kinds.iter().cycle().skip(1);
@@ -411,6 +414,3 @@ impl<'a> Walk<'a> {
         path
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -55,11 +55,23 @@ impl SendTable {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::evidence::history::{OpId, Outcome, SessionId, SimTime};
-    use crate::tests::reference::sent;
+    use crate::evidence::history::{Acks, OpId, Outcome, Send, SessionId, SimTime};
+    use broker_types::{TopicIdPartition, Uuid};
 
     fn send(value: u64) -> Op {
-        let kind = OpKind::Send(sent(0, ValueId(value)));
+        let kind = OpKind::Send(Send {
+            partition: TopicIdPartition { topic: Uuid(7), partition: 0 },
+            value: ValueId(value),
+            digest: 0,
+            acks: Acks::All,
+            idempotent: true,
+            offset: None,
+            error: None,
+            source: None,
+            key: None,
+            is_tombstone: false,
+            balance: None,
+        });
         let (id, session, invoked) = (OpId(value), SessionId(0), SimTime(0));
         Op { id, session, invoked, returned: None, outcome: Outcome::Unknown, kind }
     }

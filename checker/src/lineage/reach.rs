@@ -72,9 +72,12 @@ impl Context {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::partition;
     use Scope::{Group, Partition, TransactionalId};
-    use broker_types::NodeId;
+    use broker_types::{NodeId, TopicIdPartition, Uuid};
+
+    fn partition(index: i32) -> TopicIdPartition {
+        TopicIdPartition { topic: Uuid(7), partition: index }
+    }
 
     /// Partition 0 loses records at 10, and its former leader goes on until 20.
     fn reach(reason: Reason) -> Reach {

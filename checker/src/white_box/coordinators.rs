@@ -141,13 +141,8 @@ impl WhiteBox {
     }
 
     /// Appends and commits what a coordinator wrote, for stories without the replicas of its partition.
-    #[cfg(test)]
-    pub(crate) fn commit_at_once(
-        &mut self,
-        at: SimTime,
-        node: NodeId,
-        wrote: broker_types::observation::CoordinatorWrote,
-    ) {
+    #[doc(hidden)]
+    pub fn commit_at_once(&mut self, at: SimTime, node: NodeId, wrote: broker_types::observation::CoordinatorWrote) {
         let (home, epoch, end) = ((wrote.kind, wrote.partition), wrote.leader_epoch, wrote.last + 1);
         self.observe_coordinators(at, node, 0, &wrote.into(), Change::default());
         let source = Source { ctx: &self.ctx, at, node, incarnation: 0 };

@@ -5,7 +5,5 @@ pub mod objects;
 mod picture;
 pub mod register;
 pub mod search;
-mod shrink;
-
-#[cfg(test)]
-mod tests;
+#[doc(hidden)]
+pub mod shrink;

@@ -64,7 +64,7 @@ pub(super) fn search_part<M: Model>(model: &M, spans: &[Span], ops: &[u32], budg
 
 /// Returns a subset of the operations that has no valid order either, as small as the budget allows. `stuck` is from the
 /// result of the search over all operations.
-pub(super) fn shrink<M: Model>(model: &M, spans: &[Span], stuck: u32, budget: &mut Budget) -> Vec<u32> {
+pub fn shrink<M: Model>(model: &M, spans: &[Span], stuck: u32, budget: &mut Budget) -> Vec<u32> {
     let end = spans[stuck as usize].returned;
     // Operations invoked later are not needed for the violation.
     let mut ops: Vec<u32> = (0..spans.len() as u32).filter(|op| spans[*op as usize].invoked <= end).collect();
@@ -198,7 +198,7 @@ impl<M: Model> Dropping<'_, M> {
 /// Removes `dropped` from `ops`, then everything that may have observed a removed operation, and so on. Everything that
 /// remains keeps its writers, so a valid order of `ops` stays valid for the rest. With `use_overwrites`, operations invoked
 /// after a value was overwritten do not count as its observers. Returns `None` when the budget is exhausted.
-pub(super) fn without<M: Model>(
+pub fn without<M: Model>(
     model: &M,
     spans: &[Span],
     ops: &[u32],

@@ -16,9 +16,6 @@ use crate::verdict::{CheckOutcome, CheckResult};
 use anomalies::Anomalies;
 use versions::Versions;
 
-#[cfg(test)]
-mod tests;
-
 /// The anomalies that need no graph, with the guarantee that each violates.
 const READS: [(&str, &str); 10] = [
     ("duplicate-elements", "An element that was appended once is in its list once."),

@@ -14,9 +14,6 @@ mod words;
 pub use reader::Source;
 pub use reader::{Error, Reader};
 
-#[cfg(test)]
-mod tests;
-
 /// The maximum nesting of collections, tags and discards in one form.
 pub const DEPTH: usize = 128;
 

@@ -64,7 +64,8 @@ pub enum Lost {
 
 impl LedgerEntry {
     /// A loss that concerns the operations that were open at its time.
-    pub(crate) fn instant(at: SimTime, reason: Reason, lost: Lost) -> Self {
+    #[doc(hidden)]
+    pub fn instant(at: SimTime, reason: Reason, lost: Lost) -> Self {
         LedgerEntry { at, reason, lost, since: at, until: at }
     }
 

@@ -15,9 +15,6 @@ use crate::registry::{RECORD_INTEGRITY, UNRESOLVED_OP};
 use crate::verdict::CheckResult;
 use checker_histories::readers::Operations;
 
-#[cfg(test)]
-mod tests;
-
 /// Judges a history of `:send`, `:poll`, `:txn`, `:assign` and `:subscribe` with `judge`.
 ///
 /// # Errors

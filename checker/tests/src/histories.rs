@@ -1,0 +1,25 @@
+//! Tests of `checker-histories`.
+
+mod cycles;
+mod edn;
+mod linearizability;
+mod list_append;
+mod operations;
+
+use checker_histories::{CheckResult, Level, Model, Verdict, judge, readers, verdict};
+
+struct Judged {
+    verdict: Verdict,
+    reasons: Vec<String>,
+    checks: Vec<CheckResult>,
+}
+
+/// Judges a history by the model that its operations suggest, unless `model` names one.
+fn judge_text(text: &str, model: Option<Model>, level: Level) -> Result<Judged, String> {
+    let form = readers::Form::of(text)?.expect("a history");
+    let operations = readers::read_operations(text, form)?;
+    let model = model.or_else(|| operations.iter().find_map(|operation| Model::of(&operation, &operations)));
+    let checks = judge(&operations, model.expect("operations of some model"), level, 100_000_000)?;
+    let (verdict, reasons) = verdict(&checks);
+    Ok(Judged { verdict, reasons, checks })
+}

@@ -1,0 +1,51 @@
+//! Tests of the checks: legal histories pass, and each check finds the violations that it is made for.
+//!
+//! They are a package of their own, so that they are compiled without optimization and link the optimized libraries.
+
+#![cfg(test)]
+
+mod black_box;
+mod gaps;
+mod goldens;
+mod histories;
+mod jepsen_kafka;
+mod lag;
+mod progress;
+mod recording;
+mod reference;
+mod sends;
+mod the_end;
+mod white_box;
+
+use checker::{CheckOutcome, CheckResult, Context, History};
+use reference::partition;
+
+/// The result of one check of a history.
+fn judge_one(check: &str, history: &History, ctx: &Context) -> CheckResult {
+    checker::judge(history, ctx).into_iter().find(|result| result.id == check).expect("a check of histories")
+}
+
+/// The checks that found a violation.
+fn fired(results: &[CheckResult]) -> Vec<&str> {
+    results.iter().filter(|result| result.outcome == CheckOutcome::Violation).map(|result| result.id.as_str()).collect()
+}
+
+/// The evidence of every violation, as text.
+fn evidence(results: &[CheckResult]) -> String {
+    let violations = results.iter().flat_map(|result| &result.violations);
+    violations.map(|violation| format!("{}\n  {}\n", violation.check, violation.evidence.join("\n  "))).collect()
+}
+
+/// Adds the violation that a change causes to the text that `trial explain` shows as an example.
+fn add_example(examples: &mut String, check: &str, what: &str, also: &[&str], evidence: &[String]) {
+    use std::fmt::Write;
+    writeln!(examples, "{check}: {what}\n    also: {}", also.join(" ")).expect("a string");
+    evidence.iter().for_each(|line| writeln!(examples, "    | {line}").expect("a string"));
+}
+
+/// Compares the examples with `checker/src/examples/NAME.snap`.
+fn assert_examples(name: &str, examples: &str) {
+    insta::with_settings!({ snapshot_path => "../../src/examples", prepend_module_to_snapshot => false }, {
+        insta::assert_snapshot!(name, examples);
+    });
+}

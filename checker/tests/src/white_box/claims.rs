@@ -1,0 +1,118 @@
+//! Changes of the calm story in which a node acts by a wrong report, or has files that only a restart would read.
+
+use super::Event::{Stores, Waits};
+use super::*;
+use ReplicaRole::{Follower, Leader};
+use checker::{NO_EVIDENCE, Pace, StoredReplica};
+
+fn edited(mut files: StoredReplica, edit: impl FnOnce(&mut StoredReplica)) -> StoredReplica {
+    edit(&mut files);
+    files
+}
+
+fn stored() -> StoredReplica {
+    edited(StoredReplica::default(), |files| {
+        (files.recovery_point, files.epochs) = (Offset(1), vec![(LeaderEpoch(0), Offset(0))]);
+    })
+}
+
+/// Broker 3 has the first record, and is outside the ISR.
+fn without_third() -> Vec<Event> {
+    let committed = broker_types::observation::IsrCommitted {
+        partition: data(),
+        leader_epoch: LeaderEpoch(0),
+        partition_epoch: PartitionEpoch(1),
+        isr: nodes(&[1, 2]),
+    };
+    let copy = [Says(3, 0, loaded(0)), Says(3, 0, appended(data(), 0, 0, 20, Follower))];
+    [copy, [Says(101, 0, changed(Some(2), 0, 1, &[1, 2])), Says(2, 0, committed.into())]].concat()
+}
+
+/// The leader proposes (p) or withdraws (w) the return of broker 3, and the controller commits it (c).
+fn proposal(steps: &str) -> Vec<Event> {
+    let events = steps.chars().map(|step| match step {
+        'p' => Says(2, 0, proposes(0, 1, &[1, 2, 3])),
+        'w' => without_third().remove(3),
+        _ => Says(101, 0, changed(Some(2), 0, 2, &[1, 2, 3])),
+    });
+    without_third().into_iter().chain(events).collect()
+}
+
+/// The leader appends a record every ten seconds.
+fn appends(is_copied: bool) -> Vec<Event> {
+    let rounds = (1..4).flat_map(|base| {
+        let copy = is_copied.then(|| Says(3, 0, appended(data(), base, 0, 20, Follower)));
+        [Says(2, 0, appended(data(), base, 0, 20, Leader)), Waits(10)].into_iter().chain(copy)
+    });
+    without_third().into_iter().chain(rounds).collect()
+}
+
+fn completes(high_watermark: i64) -> [Event; 3] {
+    let Says(.., Observation::TransactionMarker(mut marker)) = marker(0, 6, true) else { unreachable!() };
+    marker.partition = data();
+    let complete = transaction("transfer", 50, 0, TransactionState::CompleteCommit, &[0]);
+    [Says(2, 0, marker.into()), Says(2, 0, watermark(data(), 0, high_watermark, 1, Leader)), complete]
+}
+
+pub(super) const CHANGES: &[(&str, &str, Change)] = &[
+    ("node-state", "a leader begins with an ISR that was never registered", |story| {
+        story.push(Says(2, 0, leads(0, 1, &[1, 2])));
+    }),
+    ("node-state", "a follower has the wrong leader", |story| story.push(Says(3, 0, follows(0, 1)))),
+    ("node-state", "a leader counts more members than it has", |story| {
+        story.extend([Says(2, 0, watermark(data(), 0, 1, 1, Leader)), Says(2, 0, acknowledged(0, 0, 1, 4))]);
+    }),
+    ("node-state", "a leader takes a lost answer for a refusal", |story| story.extend(proposal("pcw"))),
+    ("node-state", "a leader takes a late request for a refused one", |story| story.extend(proposal("pwc"))),
+    ("node-state", "a transaction completes before its marker is committed", |story| story.extend(completes(0))),
+    ("node-state", "a checkpoint is ahead of the log", |story| {
+        story.push(Stores(edited(stored(), |files| files.recovery_point = Offset(2)).into()));
+    }),
+    ("node-state", "a truncation is not synced", |story| {
+        story.push(Stores(edited(stored(), |files| files.has_unsynced_cut = true).into()));
+    }),
+    ("node-state", "a checkpoint has an epoch that was truncated", |story| {
+        story.push(Stores(edited(stored(), |files| files.epochs = vec![(LeaderEpoch(4), Offset(0))]).into()));
+    }),
+    ("node-state", "recovery drops an epoch only from memory", |story| {
+        let epochs = vec![(LeaderEpoch(0), Offset(0)), (LeaderEpoch(4), Offset(1))];
+        story.push(Stores(edited(stored(), |files| (files.epochs, files.is_recovered) = (epochs, true)).into()));
+    }),
+    ("node-state", "a segment is deleted before its producers are saved", |story| {
+        story.push(Stores(edited(stored(), |files| files.first_segment = Offset(1)).into()));
+    }),
+    ("fetch-progress", "a follower outside the ISR never gets its turn", |story| story.extend(appends(false))),
+];
+
+#[test]
+fn the_legal_neighbors_of_these_changes_pass() {
+    let saved = edited(stored(), |files| (files.first_segment, files.last_snapshot) = (Offset(1), Offset(1)));
+    // Beyond the recovery point, the batches decide.
+    let unread = edited(StoredReplica::default(), |files| files.epochs = vec![(LeaderEpoch(4), Offset(0))]);
+    let files = [stored(), saved, unread].map(|one| Stores(one.into())).into();
+    for more in [proposal("pw"), proposal("pwpc"), appends(true), completes(1).into(), files] {
+        let results = calm::judge(&[calm::story(), more.clone()].concat());
+        assert!(fired(&results).iter().all(|check| !["node-state", "fetch-progress"].contains(check)), "{more:?}");
+    }
+}
+
+#[test]
+fn a_follower_whose_pace_is_unknown_is_reported_as_not_judged() {
+    for pace in [Pace { has_slack: false, ..calm::pace() }, Pace { has_throttles: true, ..calm::pace() }] {
+        let story = [calm::story(), appends(false)].concat();
+        let results = observe(Context { pace: Some(pace), ..ctx() }, &story).finish(&EndState::default());
+        let progress = results.iter().find(|result| result.id == "fetch-progress").unwrap();
+        assert_eq!((progress.violations.len(), progress.not_judged.get(NO_EVIDENCE)), (0, Some(&3)));
+    }
+}
+
+#[test]
+fn a_vote_counts_only_if_it_or_a_later_epoch_is_stored() {
+    let Observation::QuorumVote(vote) = votes(2, 101) else { unreachable!() };
+    let fails = |(epoch, candidate)| {
+        let mut judge = WhiteBox::new(ctx());
+        judge.vote_stored(SimTime(1), NodeId(102), &vote, Some((LeaderEpoch(epoch), NodeId(candidate))));
+        fired(&judge.finish(&EndState::default())).contains(&"node-state")
+    };
+    assert_eq!([(2, 101), (3, -1), (2, -1), (1, 101)].map(fails), [false, false, true, true]);
+}

@@ -1,0 +1,192 @@
+//! Faults in transactions that have no check of their own, and the checks that find them in observations.
+
+use super::super::fired;
+use super::coordinator_logs::{fact_in, restored};
+use super::{
+    Commits, Event, Says, acknowledged, changed, ctx, disk, judge, leads, marker, observe, partition, replace, stamp,
+    stamped, story, transaction, transactions,
+};
+use broker_types::observation::Observation;
+use broker_types::{CoordinatorKind, LeaderEpoch, Offset, TransactionState};
+
+/// Returns the violated checks when `more` follows the story.
+fn after(more: &[Event]) -> Vec<String> {
+    let events: Vec<Event> = story().into_iter().chain(more.iter().cloned()).collect();
+    fired(&judge(&events)).into_iter().map(str::to_owned).collect()
+}
+
+#[test]
+fn data_outside_the_coordinators_transaction_is_found() {
+    assert_eq!(after(&[stamped(8, stamp(50, 0, Some(4)), true)]), ["transaction-data"]);
+    // The transaction is open, but does not include this partition.
+    let elsewhere = transaction("transfer", 50, 0, TransactionState::Ongoing, &[0]);
+    assert_eq!(after(&[elsewhere, stamped(8, stamp(50, 0, Some(4)), true)]), ["transaction-data"]);
+    // At the end, such data holds back the last stable offset.
+    let mut end = disk();
+    end.partitions[0].replicas[0].last_stable = Some(Offset(2));
+    assert!(fired(&checker::converged(&end, &ctx())).contains(&"transactions-decided"));
+}
+
+#[test]
+fn data_may_follow_a_prepared_abort_until_its_marker() {
+    let late = stamped(8, stamp(50, 0, Some(4)), true);
+    let state = |state| transaction("transfer", 50, 0, state, &[1]);
+    let begin = [state(TransactionState::Ongoing), state(TransactionState::PrepareAbort), late];
+    let end = [stamped(9, stamp(50, 0, None), true), marker(9, 6, false), state(TransactionState::CompleteAbort)];
+    assert_eq!(after(&[&begin[..], &end].concat()), Vec::<String>::new());
+    assert_eq!(after(&[&begin[..], &end[2..]].concat()), ["transaction-markers"], "the data has no marker");
+}
+
+/// Before transaction version 2, a late EndTxn can commit the next transaction while its producer still writes (KAFKA-17754).
+#[test]
+fn only_a_late_end_lets_a_producer_write_between_a_commit_and_its_marker() {
+    let state = |state| transaction("transfer", 50, 0, state, &[1]);
+    let data = stamped(8, stamp(50, 0, Some(4)), true);
+    let after = |requests: &[i64], events: &[Event]| {
+        let earlier = requests.iter().map(|producer| Commits(*producer));
+        let story: Vec<Event> = story().into_iter().chain(earlier).chain(events.iter().cloned()).collect();
+        let results = observe(ctx(), &story).finish(&disk());
+        let result =
+            results.into_iter().find(|result| result.id == "transaction-data").expect("every check has a result");
+        (result.violations_in_all, result.allowed_in_all())
+    };
+    let committing = [state(TransactionState::Ongoing), state(TransactionState::PrepareCommit), data.clone()];
+    assert_eq!(after(&[], &committing), (1, 0));
+    assert_eq!(after(&[8], &committing), (1, 0), "the request of another producer");
+    assert_eq!(after(&[50], &[&committing[..1], &[Commits(50)], &committing[1..]].concat()), (1, 0), "its own commit");
+    assert_eq!(after(&[50], &committing), (0, 1));
+    let marked = [stamped(8, stamp(50, 0, None), true), marker(8, 6, true), state(TransactionState::CompleteCommit)];
+    let too_late = stamped(9, stamp(50, 0, Some(4)), true);
+    assert_eq!(after(&[50], &[&committing[..2], &marked, &[too_late]].concat()), (1, 0));
+}
+
+#[test]
+fn data_of_a_leader_that_does_not_know_its_successor_yet_belongs_to_no_transaction() {
+    let late = stamped(8, stamp(50, 0, Some(4)), true);
+    let Says(node, incarnation, Observation::PartitionChanged(mut elected)) =
+        Says(102, 0, changed(Some(1), 4, 1, &[1]))
+    else {
+        unreachable!("`changed` returns such an observation")
+    };
+    elected.partition = partition(1);
+    let elected = Says(node, incarnation, Observation::PartitionChanged(elected));
+    assert_eq!(after(&[elected, late.clone()]), Vec::<String>::new());
+    assert_eq!(after(&[late]), ["transaction-data"]);
+}
+
+#[test]
+fn the_next_leader_may_write_its_marker_at_the_offset_of_a_stale_one() {
+    let state = |state| transaction("transfer", 50, 0, state, &[1]);
+    let Says(node, incarnation, Observation::PartitionChanged(mut elected)) =
+        Says(102, 0, changed(Some(1), 4, 1, &[1]))
+    else {
+        unreachable!("`changed` returns such an observation")
+    };
+    elected.partition = partition(1);
+    let by_next_leader = |event: Event| match event {
+        Says(_, incarnation, Observation::Appended(mut fact)) => {
+            fact.leader_epoch = LeaderEpoch(4);
+            Says(1, incarnation, Observation::Appended(fact))
+        }
+        Says(_, incarnation, fact) => Says(1, incarnation, fact),
+        other => other,
+    };
+    let control = stamped(9, stamp(50, 0, None), true);
+    let mut events = vec![
+        state(TransactionState::Ongoing),
+        stamped(8, stamp(50, 0, Some(4)), true),
+        state(TransactionState::PrepareCommit),
+        Says(node, incarnation, Observation::PartitionChanged(elected)),
+        control.clone(),
+        marker(9, 6, true),
+    ];
+    let complete = state(TransactionState::CompleteCommit);
+    let without = [events.clone(), vec![complete.clone()]].concat();
+    assert!(after(&without).contains(&"transaction-markers".to_owned()), "the stale marker does not count");
+    let mut kept = acknowledged(3, 9, 10, 2);
+    if let Observation::Acknowledged(fact) = &mut kept {
+        fact.partition = partition(1);
+    }
+    let kept = [events.clone(), vec![Says(2, 0, kept), complete.clone()]].concat();
+    assert!(!after(&kept).contains(&"transaction-markers".to_owned()), "the next leader has it, too");
+    events.extend([by_next_leader(control), by_next_leader(marker(9, 6, true)), complete]);
+    assert!(!after(&events).contains(&"transaction-markers".to_owned()), "{:?}", after(&events));
+}
+
+#[test]
+fn a_deposed_coordinator_may_write_a_marker_only_if_that_of_its_successor_is_lost() {
+    let leads = |node: i32, epoch: i32, start: i64| {
+        let mut fact = leads(epoch, start, &[node]);
+        if let Observation::BecameLeader(fact) = &mut fact {
+            fact.partition = partition(1);
+        }
+        Says(node, 0, fact)
+    };
+    let decided = [5, 7].map(|epoch| {
+        let decision = fact_in(epoch, transaction("transfer", 50, 0, TransactionState::PrepareAbort, &[1]));
+        Says(1, 0, restored(CoordinatorKind::Transaction, epoch, 0, &[decision]))
+    });
+    // The markers below offset 8 have coordinator epoch 6.
+    let fires = |kept: i64, coordinator_epoch: i32| {
+        let newer = [leads(2, 3, 8), stamped(8, stamp(50, 0, None), true), marker(8, 7, false)];
+        let events = [&decided[..], &newer[..], &[leads(1, 4, kept), marker(kept, coordinator_epoch, false)]].concat();
+        after(&events).contains(&"transaction-markers".to_owned())
+    };
+    assert_eq!([fires(8, 6), fires(9, 6), fires(8, 5)], [false, true, true]);
+}
+
+#[test]
+fn the_last_member_of_the_isr_keeps_its_markers_although_the_controller_has_given_it_up() {
+    let state = |state| transaction("transfer", 50, 0, state, &[1]);
+    let gone = |isr: &[i32]| {
+        let mut fact = changed(None, 4, 1, isr);
+        if let Observation::PartitionChanged(fact) = &mut fact {
+            fact.partition = partition(1);
+        }
+        let events = [
+            state(TransactionState::Ongoing),
+            stamped(8, stamp(50, 0, Some(4)), true),
+            state(TransactionState::PrepareCommit),
+            Says(102, 0, fact),
+            stamped(9, stamp(50, 0, None), true),
+            marker(9, 6, true),
+            state(TransactionState::CompleteCommit),
+        ];
+        after(&events).contains(&"transaction-markers".to_owned())
+    };
+    assert!(!gone(&[2]), "only broker 2 can be elected");
+    assert!(gone(&[1, 3]), "the next leader does not have the marker");
+}
+
+#[test]
+fn a_late_marker_that_ends_the_next_transaction_is_found() {
+    let mut late = transactions();
+    let data = stamped(5, stamp(50, 0, Some(3)), true);
+    let commit = [data.clone(), stamped(6, stamp(50, 0, None), true), marker(6, 6, true)];
+    late.truncate(late.iter().position(|event| *event == data).expect("it is in the story") + 1);
+    assert_eq!(fired(&observe(ctx(), &late).finish(&disk())), Vec::<&str>::new(), "the transaction is open");
+    replace(&mut late, &data, &commit);
+    assert_eq!(fired(&observe(ctx(), &late).finish(&disk())), ["transaction-markers"]);
+}
+
+#[test]
+fn a_commit_after_the_coordinators_abort_is_found() {
+    let commit = |state| transaction("transfer", 50, 0, state, &[1]);
+    let seen = after(&[commit(TransactionState::PrepareCommit), commit(TransactionState::CompleteCommit)]);
+    assert!(seen.contains(&"transaction-state".to_owned()), "{seen:?}");
+    assert!(seen.contains(&"transaction-markers".to_owned()), "{seen:?}");
+}
+
+#[test]
+fn missing_repeated_and_swapped_batches_in_a_producers_sequence_are_found() {
+    let next = |offset: i64, sequence: i32| stamped(offset, stamp(50, 0, Some(sequence)), false);
+    assert_eq!(after(&[next(8, 4), next(9, 5)]), Vec::<String>::new());
+    for (what, wrong) in [
+        ("a hole", vec![next(8, 5)]),
+        ("a repeat", vec![next(8, 4), next(9, 4)]),
+        ("the second before the first", vec![next(8, 5), next(9, 4)]),
+        ("a new epoch that begins late", vec![stamped(8, stamp(50, 1, Some(1)), false)]),
+    ] {
+        assert_eq!(after(&wrong), ["producer-sequence"], "{what}");
+    }
+}
