@@ -3,9 +3,6 @@
 //! A super user may do everything. Otherwise one DENY that matches wins over every ALLOW. If no ACL is about the resource at all,
 //! `allow.everyone.if.no.acl.found` decides.
 
-#[cfg(test)]
-mod tests;
-
 use crate::metadata::SecurityImage;
 pub use broker_wire::messages::Operation;
 use broker_wire::records::metadata::Acl;
@@ -159,7 +156,8 @@ impl Authorizer {
 }
 
 /// The ACLs whose pattern matches a resource.
-fn about<'a>(acls: &'a SecurityImage, resource: Resource<'a>) -> impl Iterator<Item = &'a Arc<Acl>> {
+#[doc(hidden)]
+pub fn about<'a>(acls: &'a SecurityImage, resource: Resource<'a>) -> impl Iterator<Item = &'a Arc<Acl>> {
     let (kind, name) = resource.parts();
     let literal = acls.acls_of(kind, LITERAL).into_iter().flat_map(move |all| [all.get(name), all.get("*")]).flatten();
     // Each step finds the longest beginning of the name that can still have ACLs.

@@ -369,7 +369,7 @@ fn every_topic_key_is_used_or_refused() {
         assert_eq!(node.create(name, others.as_slice()).0, ErrorCode::None);
         let set = node.set(TOPIC, name, name, key.default.unwrap_or("1000000"));
         assert_eq!(set, (ErrorCode::None, String::new()), "{name} with its default");
-        // These concern several replicas; the tests of `broker-core` and scenarios/tests/runs/throttles.rs show their effect.
+        // These concern several replicas; broker/tests and scenarios/tests/runs/throttles.rs show their effect.
         let needs_replicas = name.ends_with(".replicas") || name == "unclean.leader.election.enable";
         // These need time; scenarios/tests/configuration/cleanup.rs shows their effect.
         let needs_time = ["cleanup.", "retention.", "compaction.", "cleanable.", "delay.", "jitter."]

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 const MUTATED: [&str; 4] =
     ["broker/core/src/", "broker/node/src/remote/", "broker/node/src/storage/", "broker/node/src/drivers/"];
-const OF_TESTS: [&str; 4] = ["tests", "simulation.rs", "fuzz.rs", "hosted/properties.rs"];
+const OF_TESTS: [&str; 4] = ["tests", "group/inspect.rs", "fuzz.rs", "hosted/properties.rs"];
 
 /// The content of each file of the working tree.
 pub(super) struct Sources(BTreeMap<String, Vec<u8>>);

@@ -34,8 +34,6 @@ mod reassignment;
 mod repeated;
 mod request;
 mod security;
-#[cfg(test)]
-mod tests;
 mod topics;
 
 pub use features::FeatureUpdate;
@@ -397,6 +395,12 @@ impl Controller {
                 active.propose(&self.config, vec![MetadataRecord::NoOp], out);
             }
         }
+    }
+
+    /// Lets tests change a setting between two steps.
+    #[doc(hidden)]
+    pub fn config_mut(&mut self) -> &mut ControllerConfig {
+        &mut self.config
     }
 
     /// Checks what must hold after each step, by a scan of everything. For tests and simulation.

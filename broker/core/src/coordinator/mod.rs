@@ -19,8 +19,6 @@ mod io;
 mod pattern;
 mod requests;
 mod runtime;
-#[cfg(test)]
-mod tests;
 mod timers;
 
 pub use io::{Input, Machine, Output};
@@ -45,14 +43,6 @@ pub struct Batch<R> {
     /// Its records, one for each offset; empty for a control batch.
     pub records: Vec<R>,
     pub transaction: Option<Transactional>,
-}
-
-#[cfg(test)]
-impl<R> Batch<R> {
-    /// A batch of one record, written in epoch 1.
-    pub(crate) fn of_one(at: Offset, record: R) -> Self {
-        Batch { base: at, last: at, epoch: LeaderEpoch(1), records: vec![record], transaction: None }
-    }
 }
 
 /// How a batch belongs to a transaction.

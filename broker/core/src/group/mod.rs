@@ -19,6 +19,7 @@ mod changes;
 mod classic;
 mod config;
 mod consumer;
+mod inspect;
 mod membership;
 mod offsets;
 mod refusal;
@@ -26,8 +27,6 @@ mod roster;
 mod share;
 mod state;
 mod streams;
-#[cfg(test)]
-mod tests;
 mod timers;
 mod transactions;
 

@@ -34,10 +34,6 @@ mod isr;
 mod leader;
 mod proposals;
 mod reads;
-#[cfg(test)]
-mod simulation;
-#[cfg(test)]
-mod tests;
 mod verification;
 
 pub use crate::log::{AppendOrigin, Ends, ReadLimit};
@@ -281,6 +277,12 @@ impl Replica {
             log_start: offsets.log_start,
             high_watermark: offsets.high_watermark,
         })
+    }
+
+    /// Lets tests change a setting between two steps.
+    #[doc(hidden)]
+    pub fn config_mut(&mut self) -> &mut ReplicaConfig {
+        &mut self.config
     }
 
     /// Panics with all numbers if an invariant is violated. Tests and simulated worlds call it after each step.

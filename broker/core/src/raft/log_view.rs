@@ -240,4 +240,43 @@ mod tests {
         assert_eq!(log.read_after(at(114, 1)), FetchOutcome::Snapshot(at(115, 1)));
         assert_eq!([at(130, 1), at(131, 1), at(131, 2)].map(|end| log.has(end)), [true, false, true]);
     }
+
+    #[test]
+    fn a_flush_does_not_cover_records_appended_after_a_truncation() {
+        let mut log = LogView::recovered(
+            at(0, 0),
+            Offset(10),
+            Offset(10),
+            vec![EpochStart { epoch: LeaderEpoch(1), start: Offset(0) }],
+        );
+        log.append(LeaderEpoch(2), 5);
+        let mut out = Vec::new();
+        log.maybe_flush(&mut out);
+        log.truncate(Offset(8));
+        log.append(LeaderEpoch(3), 5);
+        log.flushed();
+        log.check_invariants();
+        assert_eq!((log.flushed_end(), log.end(), log.is_flushed()), (Offset(8), Offset(13), false));
+    }
+
+    #[test]
+    fn a_fetch_below_the_log_start_is_answered_with_the_snapshot_id() {
+        let log = LogView::recovered(
+            at(20, 2),
+            Offset(30),
+            Offset(30),
+            vec![EpochStart { epoch: LeaderEpoch(2), start: Offset(20) }],
+        );
+        for (asked, outcome) in [
+            (at(0, 0), FetchOutcome::Snapshot(at(20, 2))),
+            (at(19, 2), FetchOutcome::Snapshot(at(20, 2))),
+            (at(20, 1), FetchOutcome::Snapshot(at(20, 2))),
+            (at(20, 2), FetchOutcome::Records(LogRange { from: Offset(20), to: Offset(30) })),
+            (at(25, 1), FetchOutcome::Snapshot(at(20, 2))),
+            (at(31, 2), FetchOutcome::Diverging(at(30, 2))),
+            (at(30, 2), FetchOutcome::Nothing),
+        ] {
+            assert_eq!(log.read_after(asked), outcome, "{asked:?}");
+        }
+    }
 }

@@ -73,11 +73,6 @@ mod snapshots;
 mod voter_changes;
 mod voter_set;
 
-#[cfg(test)]
-mod simulation;
-#[cfg(test)]
-mod tests;
-
 pub use disks::KnownDisks;
 pub use log_view::{EpochStart, LogView};
 pub use messages::{
@@ -629,6 +624,24 @@ impl Raft {
     #[must_use]
     pub fn config(&self) -> &RaftConfig {
         &self.config
+    }
+
+    /// Lets tests change a setting between two steps.
+    #[doc(hidden)]
+    pub fn config_mut(&mut self) -> &mut RaftConfig {
+        &mut self.config
+    }
+
+    /// The id of the next request, for tests.
+    #[doc(hidden)]
+    pub fn next_send(&self) -> SendId {
+        SendId(self.next_send)
+    }
+
+    /// The latest election state, which need not be durable yet. For tests.
+    #[doc(hidden)]
+    pub fn election_state(&self) -> ElectionState {
+        self.state.state()
     }
 
     /// Checks what must hold after each step, by a scan of everything.

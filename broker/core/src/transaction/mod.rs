@@ -43,8 +43,6 @@ mod producers;
 mod refusal;
 mod requests;
 mod state;
-#[cfg(test)]
-mod tests;
 mod timeouts;
 
 pub use crate::coordinator::{Client, Now, RequestId};
@@ -262,12 +260,14 @@ impl TransactionCoordinator {
     }
 
     /// The committed state of a transactional id.
-    fn get(&self, name: &TransactionalId) -> Option<Arc<TransactionLogValue>> {
+    #[doc(hidden)]
+    pub fn get(&self, name: &TransactionalId) -> Option<Arc<TransactionLogValue>> {
         self.log.committed().get(name).cloned()
     }
 
     /// Whether the latest record of a transactional id is not committed yet.
-    fn is_pending(&self, name: &TransactionalId) -> bool {
+    #[doc(hidden)]
+    pub fn is_pending(&self, name: &TransactionalId) -> bool {
         self.log.latest().written_at(name) != self.log.committed().written_at(name)
     }
 
@@ -283,6 +283,18 @@ impl TransactionCoordinator {
         let fact = self.next_fact(name, value.as_ref());
         self.log.write(None, vec![TransactionRecord { transactional_id: name.clone(), value }], |_| vec![fact], out);
         self.log.park_task(Pending { name: name.clone(), former });
+    }
+
+    /// The state after the committed records, for tests.
+    #[doc(hidden)]
+    pub fn committed(&self) -> &Transactions {
+        self.log.committed()
+    }
+
+    /// Whether a producer id has been requested and has not arrived. For tests.
+    #[doc(hidden)]
+    pub fn is_allocating(&self) -> bool {
+        self.is_allocating
     }
 
     /// The version in which the values of records are written: clusters before `transaction.version` 1 cannot read the next one.

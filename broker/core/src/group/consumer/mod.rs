@@ -24,8 +24,6 @@ mod heartbeat;
 mod leave;
 mod regex;
 mod target;
-#[cfg(test)]
-mod tests;
 
 pub(super) use convert::CONSUMER;
 pub(super) use describe::describe_partitions;

@@ -21,8 +21,6 @@
 
 mod offset_map;
 mod pass;
-#[cfg(test)]
-mod tests;
 
 pub use offset_map::MapLimits;
 pub use pass::{Decision, Keyed, Pass, Remains};

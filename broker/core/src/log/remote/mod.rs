@@ -5,8 +5,6 @@
 //! does not remember how far it is copied: each decision starts from the epochs, so a truncation cannot leave a stale offset.
 
 mod segments;
-#[cfg(test)]
-mod tests;
 mod tiers;
 
 pub use segments::{Piece, RemoteLog, RemoteSegment};
