@@ -60,7 +60,7 @@ impl KafkaCheckResult for CheckResult {
     }
 
     fn case(&mut self, ctx: &Context, reach: Option<Reason>, times: u64) -> Option<Reason> {
-        debug_assert!(reach.is_none() || CheckInfo::find(&self.id).is_some_and(CheckInfo::is_promise), "{}", self.id);
+        assert!(reach.is_none() || CheckInfo::find(&self.id).is_some_and(CheckInfo::is_promise), "{}", self.id);
         match reach.filter(|reason| ctx.allowed.counts(*reason)) {
             Some(reason) => self.not_judge(reason.name(), times),
             None => self.opportunity(times),

@@ -182,7 +182,7 @@ impl Table {
 
 impl Column {
     fn put(&mut self, row: usize, value: i64) {
-        debug_assert!(self.values.len <= row, "a row has two fields named {}", self.field);
+        assert!(self.values.len <= row, "a row has two fields named {}", self.field);
         (self.values.len..row).for_each(|_| self.values.push(MISSING));
         self.values.push(value);
     }

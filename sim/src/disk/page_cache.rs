@@ -154,7 +154,7 @@ impl FileData {
         match (&mut self.durable, write.what) {
             (_, What::Data { lost: true, .. }) => {}
             (Durable::Prefix(end), What::Data { position, len, .. }) => {
-                debug_assert_eq!(*end, position, "only appends leave the disk a prefix of the page cache");
+                assert_eq!(*end, position, "only appends leave the disk a prefix of the page cache");
                 *end = position + len;
             }
             (Durable::Own(disk), What::Data { position, len, bytes, .. }) => {

@@ -8,6 +8,7 @@ const MAX_LINES: usize = 1000;
 
 /// Words that code in a folder must not contain, with the reason. Comments may contain them.
 const BANNED: &[(&str, &[&str], &str)] = &[
+    ("", &[concat!("debug_", "assert!"), concat!("debug_", "assert_eq!")], "no build checks it: use `assert!`"),
     ("broker/", &["madsim"], "the broker does not depend on the simulation"),
     ("broker/core/src/", &["std::fs", "std::net", "std::thread", "std::env"], "core does no I/O"),
     ("broker/core/src/", &["Instant", "SystemTime"], "core receives `now` as a parameter"),

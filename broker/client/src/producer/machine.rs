@@ -174,7 +174,7 @@ impl<T> Machine<T> {
     /// Begins a transaction. There must be no records of the one before. If `adds_partitions`, each partition is added to the
     /// transaction before its first record is sent. Otherwise the brokers do that.
     pub(crate) fn begin(&mut self, id: ProducerId, epoch: ProducerEpoch, adds_partitions: bool) {
-        debug_assert!(self.is_empty(), "a transaction began before the last one had ended");
+        assert!(self.is_empty(), "a transaction began before the last one had ended");
         (self.identity, self.failure) = (Identity::Known(Session { id, epoch }), None);
         self.registration = adds_partitions.then(Registration::default);
     }

@@ -139,7 +139,7 @@ impl LogState {
 
     /// Reserves `count` offsets from `base` for an append. `base` is at or after the next free offset.
     pub(crate) fn reserve(&mut self, base: Offset, count: i64) {
-        debug_assert!(base >= self.offsets.next && count > 0, "{base} {count} {:?}", self.offsets);
+        assert!(base >= self.offsets.next && count > 0, "{base} {count} {:?}", self.offsets);
         self.offsets.next = base + count;
     }
 
@@ -163,7 +163,7 @@ impl LogState {
 
     /// Sets the high watermark, which must be within the log. Returns whether it changed.
     pub(crate) fn set_high_watermark(&mut self, to: Offset) -> bool {
-        debug_assert!(to >= self.offsets.log_start && to <= self.offsets.log_end, "{to} {:?}", self.offsets);
+        assert!(to >= self.offsets.log_start && to <= self.offsets.log_end, "{to} {:?}", self.offsets);
         if to == self.offsets.high_watermark {
             return false;
         }

@@ -291,7 +291,7 @@ impl Log {
         let mut bytes = Vec::with_capacity(2 * batches.len());
         let mut aborts = false;
         for LogBatch { summary, parts, aborted } in &mut *batches {
-            debug_assert_eq!(parts.iter().map(Bytes::len).sum::<usize>(), summary.size as usize);
+            assert_eq!(parts.iter().map(Bytes::len).sum::<usize>(), summary.size as usize);
             bytes.extend(parts.iter_mut().filter(|part| !part.is_empty()).map(std::mem::take));
             aborts |= aborted.is_some();
         }
