@@ -5,11 +5,12 @@ use std::path::Path;
 
 /// The words that start this program again: `cargo trial` if it was started through the alias of a checkout, otherwise `trial`.
 pub fn program() -> &'static str {
-    // Cargo names the package to the program that it runs. A test passes that on, so the profile of the alias must match too.
+    // Cargo names the package to the program that it runs. A test passes that on, and also the path that only tests get.
     let run_by_cargo = std::env::var_os("CARGO_MANIFEST_DIR")
         .is_some_and(|dir| Path::new(env!("CARGO_MANIFEST_DIR")).parent() == Some(dir.as_ref()));
-    let built_by_alias = || std::env::current_exe().is_ok_and(|path| path.ends_with("release/trial"));
-    if run_by_cargo && built_by_alias() { "cargo trial" } else { "trial" }
+    let run_by_test = std::env::var_os("CARGO_BIN_EXE_trial").is_some();
+    let built_by_alias = || std::env::current_exe().is_ok_and(|path| path.ends_with("debug/trial"));
+    if run_by_cargo && !run_by_test && built_by_alias() { "cargo trial" } else { "trial" }
 }
 
 /// Returns `word` as one word of a POSIX shell, in quotes if it needs them.

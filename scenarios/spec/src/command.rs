@@ -7,7 +7,7 @@ use scenarios_file::SimDuration;
 use scenarios_program::shell::{program, quote, quote_path};
 
 /// The command line of the build that has planted bugs. `cargo museum` is short for this and `bugs`.
-pub const MUSEUM: &str = "cargo run --release --quiet -p scenarios --features planted-bugs --bin trial --";
+pub const MUSEUM: &str = "cargo run --quiet -p scenarios --features planted-bugs --bin trial --";
 
 /// A flag with its value, or nothing without one.
 fn flag(name: &str, value: Option<impl ToString>) -> Vec<String> {

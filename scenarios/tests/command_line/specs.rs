@@ -19,6 +19,17 @@ fn a_folder_repeats_its_run_by_its_spec_and_an_older_one_by_its_command() {
 }
 
 #[test]
+fn a_run_through_the_alias_is_repeated_through_the_alias() {
+    let user = User::new();
+    assert!(user.sees("run idle --until 1s", 0, &[]).contains("Run again trial run idle"));
+
+    // The alias has the variables of a test, except this one. Other profiles have no alias.
+    let output = user.command("run idle --until 1s").env_remove("CARGO_BIN_EXE_trial").output().unwrap();
+    let is_of_alias = env!("CARGO_BIN_EXE_trial").ends_with("debug/trial");
+    assert_eq!(String::from_utf8(output.stdout).unwrap().contains("cargo trial run idle"), is_of_alias);
+}
+
+#[test]
 fn the_name_of_a_file_is_not_taken_for_a_flag() {
     let (user, file) = (User::new(), "a --derive-facts b.toml");
     std::fs::write(user.0.path().join(file), "name = 'a'\nrun = { duration = '1s' }").unwrap();

@@ -123,11 +123,19 @@ fn the_bytes_match_another_implementation() {
         proto_kafka::records::Compression::Zstd,
     ]) {
         let ours = three(codec);
-        let decoded = RecordBatchDecoder::decode(&mut ours.bytes().clone()).unwrap();
+        // That crate's feature `zstd` would turn on the formats before version 0.8 for the broker too, so we call zstd for it.
+        let is_zstd = codec == Compression::Zstd;
+        let unpack = is_zstd.then_some(|packed: &mut Bytes, _| Ok(zstd::decode_all(&packed[..]).unwrap().into()));
+        let pack = is_zstd.then_some(|plain: &mut BytesMut, into: &mut BytesMut, _| {
+            into.extend(zstd::encode_all(&plain[..], 0).unwrap());
+            Ok(())
+        });
+
+        let decoded = RecordBatchDecoder::decode_with_custom_compression(&mut ours.bytes().clone(), unpack).unwrap();
         assert_eq!(decoded.records.len(), 3);
         let mut encoded = BytesMut::new();
         let options = RecordEncodeOptions { version: 2, compression: theirs };
-        RecordBatchEncoder::encode(&mut encoded, decoded.records.iter(), &options).unwrap();
+        RecordBatchEncoder::encode_with_custom_compression(&mut encoded, decoded.records.iter(), &options, pack).unwrap();
         let encoded = RecordBatch::parse(encoded.freeze()).unwrap();
         let (a, b): (Vec<_>, Vec<_>) =
             (ours.records(BOUND).unwrap().collect(), encoded.records(BOUND).unwrap().collect());
