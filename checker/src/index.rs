@@ -4,11 +4,11 @@ use crate::evidence::context::Context;
 use crate::evidence::history::{History, Op, OpKind, Outcome, Poll, Send, SessionId, SimTime, TailRead, ValueId};
 use crate::evidence::ledger::LedgerEntry;
 use crate::lineage::reach::Reach;
+use broker_types::lean::LeanMap;
 use broker_types::{Offset, TopicIdPartition};
 use groups::GroupView;
 use sent::{EMPTY, SendTable};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use transactions::{Fate, Transactions};
 
 mod allowances;
@@ -52,7 +52,7 @@ pub(crate) struct PartitionView {
     pub(crate) log_start: Offset,
     pub(crate) has_transactions: bool,
     /// Without a lineage: the highest offset of each key. `i64::MAX` if a record of the key may be at any offset.
-    last_of_key: BTreeMap<u64, Offset>,
+    last_of_key: LeanMap<u64, Offset>,
 }
 
 impl PartitionView {
@@ -67,7 +67,7 @@ impl PartitionView {
             read_finally: Vec::new(),
             log_start: Offset::ZERO,
             has_transactions: false,
-            last_of_key: BTreeMap::new(),
+            last_of_key: LeanMap::new(),
         }
     }
 
@@ -107,23 +107,23 @@ impl PartitionView {
 /// A history, with its operations by subject. Operations are indexes into the history.
 pub struct Index<'a> {
     pub(crate) ops: &'a [Op],
-    pub(crate) partitions: BTreeMap<TopicIdPartition, PartitionView>,
+    pub(crate) partitions: LeanMap<TopicIdPartition, PartitionView>,
     pub(crate) transactions: Transactions,
     /// By `group.id`.
-    pub(crate) groups: BTreeMap<&'a str, GroupView>,
+    pub(crate) groups: LeanMap<&'a str, GroupView>,
     /// Sends of records that were made from other records.
     pub(crate) sourced: Vec<u32>,
     /// Sends of records with the balance of an account.
     pub(crate) balances: Vec<u32>,
     /// By name.
-    pub(crate) topics: BTreeMap<&'a str, Vec<u32>>,
+    pub(crate) topics: LeanMap<&'a str, Vec<u32>>,
     /// Requests for producer ids.
     pub(crate) producers: Vec<u32>,
     pub(crate) metadata: Vec<u32>,
     /// By resource and key.
-    pub(crate) configs: BTreeMap<(&'a str, &'a str), Vec<u32>>,
+    pub(crate) configs: LeanMap<(&'a str, &'a str), Vec<u32>>,
     /// The transactional id of each session that has one.
-    ids: BTreeMap<SessionId, &'a str>,
+    ids: LeanMap<SessionId, &'a str>,
     /// That of the run, or the one that stands for the excuses of an older history.
     ledger: Cow<'a, [LedgerEntry]>,
     pub(crate) reach: Reach,
@@ -138,16 +138,16 @@ impl<'a> Index<'a> {
         let transactions = Transactions::new(ops);
         let mut index = Index {
             ops,
-            partitions: BTreeMap::new(),
+            partitions: LeanMap::new(),
             transactions,
-            groups: BTreeMap::new(),
+            groups: LeanMap::new(),
             sourced: Vec::new(),
             balances: Vec::new(),
-            topics: BTreeMap::new(),
+            topics: LeanMap::new(),
             producers: Vec::new(),
             metadata: Vec::new(),
-            configs: BTreeMap::new(),
-            ids: BTreeMap::new(),
+            configs: LeanMap::new(),
+            ids: LeanMap::new(),
             ledger: Cow::Borrowed(ctx.ledger.as_deref().unwrap_or_default()),
             reach: Reach::default(),
             sent: SendTable::new(ops.len()),
@@ -325,7 +325,7 @@ fn index_sightings(ops: &[Op], view: &mut PartitionView) {
 }
 
 fn index_keys(ops: &[Op], transactions: &Transactions, view: &mut PartitionView) {
-    let mut last_of_key: BTreeMap<u64, Offset> = BTreeMap::new();
+    let mut last_of_key: LeanMap<u64, Offset> = LeanMap::new();
     for at in &view.sends {
         let op = &ops[*at as usize];
         let OpKind::Send(Send { key: Some(key), value, .. }) = &op.kind else { continue };

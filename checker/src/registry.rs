@@ -699,7 +699,7 @@ pub(crate) fn sort(results: &mut [CheckResult]) {
 mod tests {
     use super::*;
     use crate::evidence::ledger::Reason;
-    use std::collections::BTreeSet;
+    use broker_types::lean::LeanSet;
 
     const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/INVARIANTS.md");
 
@@ -753,7 +753,7 @@ mod tests {
 
     #[test]
     fn names_are_unique_and_guarantees_are_sentences() {
-        let names: BTreeSet<&str> = CHECKS.iter().map(|check| check.id).collect();
+        let names: LeanSet<&str> = CHECKS.iter().map(|check| check.id).collect();
         assert_eq!(names.len(), CHECKS.len());
         for check in CHECKS {
             assert!(check.guarantee.ends_with('.') && check.guarantee.starts_with(char::is_alphabetic), "{}", check.id);

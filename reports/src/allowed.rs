@@ -3,9 +3,8 @@
 use crate::CheckLine;
 use crate::account::{Account, Cure};
 use crate::text::{counted, moment, number};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use checker::{CHECKS, CheckInfo, Context, LedgerEntry, Lost, Reason};
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The checks that find acknowledged records missing. No record counts in both.
@@ -35,12 +34,12 @@ pub(crate) enum Harm {
 pub(crate) struct Allowance<'a> {
     pub(crate) reason: &'a str,
     /// The number of findings by check.
-    pub(crate) findings: BTreeMap<&'a str, u64>,
+    pub(crate) findings: LeanMap<&'a str, u64>,
 }
 
 /// The allowed findings of these checks, the worst first.
 pub(crate) fn allowances(checks: &[CheckLine]) -> Vec<Allowance<'_>> {
-    let mut reasons: BTreeMap<&str, BTreeMap<&str, u64>> = BTreeMap::new();
+    let mut reasons: LeanMap<&str, LeanMap<&str, u64>> = LeanMap::new();
     for check in checks {
         for (reason, count) in &check.allowed {
             reasons.entry(reason).or_default().insert(&check.id, *count);
@@ -67,7 +66,7 @@ fn rule_in(context: &Context, name: &str) -> String {
         |reason: &Reason| *reason != Reason::Trimmed && reason.prevention().is_some() && context.ledger.is_some();
     let Some(reason) = Reason::find(name).filter(has_conditions) else { return rule(name) };
     let partitions = context.partitions.values().chain(context.partitions.is_empty().then_some(&context.defaults));
-    let cures: BTreeSet<Cure> = partitions.flat_map(|rules| Cure::of_reason(reason, rules, context)).collect();
+    let cures: LeanSet<Cure> = partitions.flat_map(|rules| Cure::of_reason(reason, rules, context)).collect();
     let advice = Cure::either(&Vec::from_iter(cures)).map(|cures| format!(" To prevent it: {cures}."));
     format!("{}{}", reason.rule(), advice.unwrap_or_default())
 }

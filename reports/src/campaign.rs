@@ -8,8 +8,8 @@ pub use junit::junit;
 use crate::account::Accounts;
 use crate::allowed::{Allowance, rule};
 use crate::text::{counted, number, wrapped};
-use broker_types::lean::LeanCollect;
-use std::collections::{BTreeMap, BTreeSet};
+use broker_types::lean::{LeanMap, LeanSet};
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
@@ -145,7 +145,7 @@ impl AllowedRuns {
     /// What was found in which runs, Kafka's rule, and the setting that prevents it.
     #[must_use]
     pub fn summary(&self, reason: &str) -> String {
-        let mut allowance = Allowance { reason, findings: BTreeMap::new() };
+        let mut allowance = Allowance { reason, findings: LeanMap::new() };
         for ((_, check), count) in &self.findings {
             *allowance.findings.entry(check).or_default() += count;
         }
@@ -156,13 +156,13 @@ impl AllowedRuns {
 
 /// The names of the scenarios in these keys, or their number if there are many.
 fn scenarios<'a>(keys: impl Iterator<Item = &'a (String, String)>) -> String {
-    let names: BTreeSet<&str> = keys.map(|(scenario, _)| scenario.as_str()).lean_collect();
+    let names: LeanSet<&str> = keys.map(|(scenario, _)| scenario.as_str()).collect();
     if names.len() > NAMED { counted(names.len() as u64, "scenario") } else { Vec::from_iter(names).join(", ") }
 }
 
 /// What the verdicts do not show: checks that were turned off, cases that were not judged, and allowed findings.
 pub(crate) fn notes(report: &CampaignReport) -> Vec<String> {
-    let checks: BTreeSet<&str> = report.turned_off.keys().map(|(_, check)| check.as_str()).lean_collect();
+    let checks: LeanSet<&str> = report.turned_off.keys().map(|(_, check)| check.as_str()).collect();
     let off = (!checks.is_empty()).then(|| {
         let checks = Vec::from_iter(checks);
         let subjects = crate::coverage::names(checks.clone(), &|_| true);

@@ -8,10 +8,9 @@ use crate::story::{Concern, Replicas, is_general};
 use crate::text::{counted, moment};
 use crate::timeline::partition;
 use crate::{RunReport, Timeline, story};
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanSet, LeanSort};
 use broker_types::{Offset, TopicIdPartition};
 use checker::{CHECKS, CheckInfo, Evidence, Lost, Reason, Subject, Violation};
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The most events before and between violations.
@@ -196,7 +195,7 @@ pub(crate) fn cause(report: &RunReport, verbose: bool) -> Option<Cause> {
     evidence.extend(state);
     // The life of a record shows all that the evidence does.
     evidence.retain(|_| verbose || !shows_violation);
-    let mut seen = BTreeSet::new();
+    let mut seen = LeanSet::new();
     evidence.retain(|line| first.check == NO_DEADLOCK || seen.insert(line.clone()));
     Some(Cause { sentence, output, lines, evidence })
 }
@@ -299,7 +298,7 @@ fn of_record(report: &RunReport, partition: TopicIdPartition, offset: Offset) ->
     let violations: Vec<&Violation> = report.violations.iter().filter(about).collect();
     let steps = life(timeline, partition, offset);
     let faults = merged(&timeline.faults).len();
-    let mut placed: BTreeSet<&str> = BTreeSet::new();
+    let mut placed: LeanSet<&str> = LeanSet::new();
     let mut lines: Vec<Line> = Vec::new();
     for (index, step) in steps.iter().enumerate() {
         let mut checks = checks_of(timeline, &violations, &steps, index);
@@ -326,21 +325,21 @@ fn of_record(report: &RunReport, partition: TopicIdPartition, offset: Offset) ->
 }
 
 /// The checks that were violated by a step: the last one of its node at that moment.
-fn checks_of<'a>(timeline: &Timeline, violations: &[&'a Violation], steps: &[Step], index: usize) -> BTreeSet<&'a str> {
+fn checks_of<'a>(timeline: &Timeline, violations: &[&'a Violation], steps: &[Step], index: usize) -> LeanSet<&'a str> {
     let step = &steps[index];
-    let Some(node) = step.node else { return BTreeSet::new() };
+    let Some(node) = step.node else { return LeanSet::new() };
     if steps[index + 1..].iter().any(|later| (later.at, later.node) == (step.at, step.node)) {
-        return BTreeSet::new();
+        return LeanSet::new();
     }
     let name = timeline.node_name(node);
     let is_its = |violation: &&&Violation| {
         violation.at_ns.map(Duration::from_nanos) == Some(step.at) && violation.by.as_ref() == Some(&name)
     };
-    violations.iter().filter(is_its).map(|violation| violation.check.as_str()).lean_collect()
+    violations.iter().filter(is_its).map(|violation| violation.check.as_str()).collect()
 }
 
 /// At most two names, and how many more there are.
-fn names(checks: &BTreeSet<&str>) -> String {
+fn names(checks: &LeanSet<&str>) -> String {
     let all: Vec<&str> = checks.iter().copied().collect();
     match &all[..] {
         [first, second, others @ ..] if !others.is_empty() => format!("{first}, {second}, {} more", others.len()),

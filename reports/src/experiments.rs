@@ -2,6 +2,7 @@
 
 use crate::account::{Cure, Kind, Totals};
 use crate::text::{counted, list, wrapped};
+use broker_types::lean::LeanMap;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -107,7 +108,7 @@ struct Outcome<'a> {
     figures: Vec<Change>,
     worse: Vec<Change>,
     /// The number of seeds that fail, and had another verdict before.
-    new_failures: BTreeMap<&'a str, u64>,
+    new_failures: LeanMap<&'a str, u64>,
 }
 
 impl Experiment {
@@ -116,7 +117,7 @@ impl Experiment {
         let (figures, mut worse): (Vec<_>, Vec<_>) = changes.partition(|change| self.kinds.contains(&change.kind));
         worse.retain(Change::is_worse);
 
-        let mut new_failures = BTreeMap::new();
+        let mut new_failures = LeanMap::new();
         for (seed, run) in self.runs.iter().flatten() {
             if let Some(check) = &run.check
                 && before.get(seed).is_some_and(|former| former.verdict != run.verdict)

@@ -3,11 +3,10 @@
 use crate::fault::{merged, phrase};
 use crate::text::list;
 use crate::{Observed, Timeline};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::observation::{Appended, RemoteSegmentChanged, RemoteState, ReplicaRole};
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, TopicIdPartition};
 use checker::{Acks, OpKind, Outcome, ValueId};
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// One event in the life of a record.
@@ -45,14 +44,14 @@ struct Life<'a> {
     /// `None` if the record was never acknowledged at this offset.
     value: Option<ValueId>,
     /// What each replica has at the offset.
-    copies: BTreeMap<NodeId, Batch>,
+    copies: LeanMap<NodeId, Batch>,
     /// Replicas that ever had a log of the partition.
-    replicas: BTreeSet<NodeId>,
+    replicas: LeanSet<NodeId>,
     leader: Option<(LeaderEpoch, NodeId)>,
     is_committed: bool,
     /// The finished segments in the object store that have it, and the replicas that have it only there.
-    segments: BTreeSet<broker_types::Uuid>,
-    offloaded: BTreeSet<NodeId>,
+    segments: LeanSet<broker_types::Uuid>,
+    offloaded: LeanSet<NodeId>,
     steps: Vec<Step>,
 }
 
@@ -76,12 +75,12 @@ pub fn life(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) ->
         timeline,
         offset,
         batch,
-        copies: BTreeMap::new(),
-        replicas: BTreeSet::new(),
+        copies: LeanMap::new(),
+        replicas: LeanSet::new(),
         leader: None,
         is_committed: false,
-        segments: BTreeSet::new(),
-        offloaded: BTreeSet::new(),
+        segments: LeanSet::new(),
+        offloaded: LeanSet::new(),
         steps: Vec::new(),
     };
     let mut acks = acks.into_iter().peekable();

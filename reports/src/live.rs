@@ -3,8 +3,8 @@
 use crate::Timeline;
 use crate::html::{self, fill, scripts};
 use crate::story::{self, Owners};
+use broker_types::lean::LeanMap;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 
 /// The page lists this many of the latest moments.
 const MOMENTS: usize = 60;
@@ -27,7 +27,7 @@ pub fn page(title: &str, nonce: u128) -> String {
 #[must_use]
 pub fn story(timeline: &Timeline) -> Value {
     let moments = story::moments(timeline, usize::MAX);
-    let mut owners: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut owners: LeanMap<String, Vec<String>> = LeanMap::new();
     for (_, partition, session) in Owners::of(timeline).current() {
         let name = timeline.context.session_name(session);
         owners

@@ -2,15 +2,14 @@
 
 use crate::CheckLine;
 use crate::text::{counted, number};
-use broker_types::lean::LeanSort;
-use std::collections::BTreeMap;
+use broker_types::lean::{LeanMap, LeanSort};
 
 /// A sentence names at most this many checks.
 const NAMED: usize = 3;
 
 /// One sentence for each reason.
 pub(crate) fn sentences(checks: &[CheckLine]) -> Vec<String> {
-    let mut reasons: BTreeMap<&str, Vec<(&CheckLine, u64)>> = BTreeMap::new();
+    let mut reasons: LeanMap<&str, Vec<(&CheckLine, u64)>> = LeanMap::new();
     for check in checks {
         for (reason, cases) in &check.not_judged {
             reasons.entry(reason).or_default().push((check, *cases));

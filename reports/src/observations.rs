@@ -4,9 +4,9 @@
 //! append of all their records. Rare events are kept as they are, so a long run still has its whole story.
 
 use crate::Observed;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{Acknowledged, Appended, Level};
 use broker_types::{GroupId, NodeId, Observation, TopicIdPartition};
-use std::collections::BTreeMap;
 use std::mem::{Discriminant, discriminant};
 use std::time::Duration;
 
@@ -88,7 +88,7 @@ fn is_frequent(fact: &Observation) -> bool {
 fn merged(mut observed: Vec<Observed>, slot: Duration) -> Vec<Observed> {
     let slot_of = |at: Duration| at.as_nanos() / slot.as_nanos();
     // The later observations by subject, as indexes.
-    let mut later: BTreeMap<Subject, Vec<(Discriminant<Observation>, usize)>> = BTreeMap::new();
+    let mut later: LeanMap<Subject, Vec<(Discriminant<Observation>, usize)>> = LeanMap::new();
     // Those that are kept gather at the end, from this index on.
     let mut kept = observed.len();
     for at in (0..observed.len()).rev() {

@@ -1,10 +1,9 @@
 //! How long partitions took no writes although producers had records for them.
 
 use crate::{Observed, Timeline};
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::{Observation, TopicIdPartition};
 use checker::{OpKind, Outcome};
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -27,16 +26,16 @@ pub struct Outage {
 type Wait = (u64, u64, bool);
 
 /// The longest outage of each partition that had a notable one.
-pub(crate) fn of_run(timeline: &Timeline) -> BTreeMap<TopicIdPartition, Outage> {
+pub(crate) fn of_run(timeline: &Timeline) -> LeanMap<TopicIdPartition, Outage> {
     let mut all = with_facts(timeline, &timeline.observed);
     all.retain(|_, outage| outage.to - outage.from > NOTABLE);
     all
 }
 
 /// The longest outage of each partition, however short. The timeline may lack its observations.
-pub(crate) fn with_facts(timeline: &Timeline, observed: &[Observed]) -> BTreeMap<TopicIdPartition, Outage> {
+pub(crate) fn with_facts(timeline: &Timeline, observed: &[Observed]) -> LeanMap<TopicIdPartition, Outage> {
     // An outage lies within the life of its partition.
-    let (mut created, mut deleted) = (BTreeMap::new(), BTreeMap::new());
+    let (mut created, mut deleted) = (LeanMap::new(), LeanMap::new());
     for one in observed {
         let at = one.at.as_nanos() as u64;
         match &one.fact {
@@ -50,7 +49,7 @@ pub(crate) fn with_facts(timeline: &Timeline, observed: &[Observed]) -> BTreeMap
 
     let (own, is_from_wire) = (timeline.runners_sessions(), timeline.context.is_from_wire);
     let stops = stops(timeline);
-    let mut sends: BTreeMap<TopicIdPartition, Vec<Wait>> = BTreeMap::new();
+    let mut sends: LeanMap<TopicIdPartition, Vec<Wait>> = LeanMap::new();
     for op in &timeline.history.ops {
         let (OpKind::Send(send), Some(returned)) = (&op.kind, op.returned) else { continue };
         let to = deleted.get(&send.partition.topic).map_or(returned.0, |at| returned.0.min(*at));
@@ -77,7 +76,7 @@ pub(crate) fn with_facts(timeline: &Timeline, observed: &[Observed]) -> BTreeMap
         true => !stops.iter().any(|(_, stop, _)| stop.start <= to && from <= stop.end),
         false => to - from <= if fails_again { PAUSE_BETWEEN_FAILURES_NS } else { PAUSE_NS },
     };
-    sends.into_iter().map(|(partition, sends)| (partition, longest(sends, &goes_on))).lean_collect()
+    sends.into_iter().map(|(partition, sends)| (partition, longest(sends, &goes_on))).collect()
 }
 
 /// When the partition first acknowledged a canary or an input in that time. That ends no outage, because the user's producer still waits.

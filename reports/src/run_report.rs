@@ -2,6 +2,7 @@
 
 use crate::Timeline;
 use crate::text::{counted, number};
+use broker_types::lean::LeanMap;
 use checker::{AllowedFinding, CheckOutcome, CheckResult, Verdict, Violation};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -93,7 +94,7 @@ impl CheckLine {
 
 /// `62 checks passed, 3 had allowed findings, 2 turned off, 38 had nothing to check`
 pub(crate) fn tally(checks: &[CheckLine]) -> String {
-    let mut counts: BTreeMap<Standing, u64> = BTreeMap::new();
+    let mut counts: LeanMap<Standing, u64> = LeanMap::new();
     for check in checks {
         *counts.entry(check.standing()).or_default() += 1;
     }

@@ -18,11 +18,10 @@ pub(crate) use replicas::Replicas;
 use crate::fault::{is_operation, merged, phrase};
 use crate::text::{counted, list, moment, number, seconds};
 use crate::{Event, FaultLine, Outcomes, Timeline, What};
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanSet, LeanSort};
 use broker_types::observation::{GroupChanged, GroupState};
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The number of events in a story that is not verbose.
@@ -100,7 +99,7 @@ fn kept(lines: &[Line], max_lines: usize) -> Vec<&Line> {
 pub(crate) fn events(timeline: &Timeline, concern: &Concern<'_>) -> Vec<(Duration, String)> {
     let replicas = Replicas::of(timeline);
     let concerned = timeline.events.iter().filter(|event| concern.includes(event) == Some(true));
-    let times: BTreeSet<Duration> = concerned.map(|event| event.at).lean_collect();
+    let times: LeanSet<Duration> = concerned.map(|event| event.at).collect();
     let lines = causes_first(timeline).into_iter().flat_map(|event| {
         let is_cause = is_fencing(event) && times.contains(&event.at);
         let is_shown = concern.includes(event).or(is_cause.then_some(true));

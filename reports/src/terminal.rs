@@ -10,6 +10,7 @@ use crate::story::SHORT_STORY;
 use crate::text::{counted, labeled, moment, number, seconds, wrapped};
 use crate::{CheckLine, Checked, FaultLine, RunReport, Timeline, answer, cause, groups, story};
 use broker_types::OneLine;
+use broker_types::lean::LeanSet;
 use checker::{Context, Verdict, Violation};
 use owo_colors::{OwoColorize, Style};
 use std::fmt::Write;
@@ -139,7 +140,7 @@ fn cause(text: &mut String, cause: &Cause, paint: &Paint) {
 /// One line, so that the allowed findings do not crowd out a violation.
 fn allowed_reasons(text: &mut String, checks: &[CheckLine]) {
     let reasons = checks.iter().flat_map(|check| check.allowed.keys().chain(check.not_judged.keys()));
-    let reasons = Vec::from_iter(reasons.map(String::as_str).collect::<std::collections::BTreeSet<_>>()).join(", ");
+    let reasons = Vec::from_iter(reasons.map(String::as_str).collect::<LeanSet<_>>()).join(", ");
     if !reasons.is_empty() {
         let _ = writeln!(text, "{}", wrapped(&format!("Allowed or not judged: {reasons}; -v explains them."), 2));
     }

@@ -1,6 +1,7 @@
 //! What happened in a run, as data. Every text about a run is generated from its [`Timeline`].
 
 use crate::Traffic;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{CoordinatorKind, LeaderEpoch, NodeId, Observation, TopicId, TopicIdPartition};
 use checker::{Context, GroupGaps, History};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -293,8 +294,8 @@ pub(crate) fn partition(timeline: &Timeline, name: &str, at_ns: Option<u64>) -> 
 /// The offsets of each value that the final reads returned.
 pub(crate) fn finally_read(
     timeline: &Timeline,
-) -> BTreeMap<(TopicIdPartition, checker::ValueId), std::collections::BTreeSet<broker_types::Offset>> {
-    let mut found = BTreeMap::<_, std::collections::BTreeSet<_>>::new();
+) -> LeanMap<(TopicIdPartition, checker::ValueId), LeanSet<broker_types::Offset>> {
+    let mut found = LeanMap::<_, LeanSet<_>>::new();
     for op in &timeline.history.ops {
         if let checker::OpKind::Poll(poll) = &op.kind
             && poll.is_final

@@ -1,7 +1,7 @@
 //! A bounded sample of the messages between hosts, for the picture of the cluster.
 
+use broker_types::lean::LeanMap;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The most messages that a timeline keeps.
@@ -82,7 +82,7 @@ const MOST_CONTACTS: usize = 500;
 struct Slots {
     doublings: u32,
     /// The last slot in which a flow had a message that arrives, and one that does not.
-    used: BTreeMap<(Flow, bool), u128>,
+    used: LeanMap<(Flow, bool), u128>,
 }
 
 impl MessageKind {
@@ -130,7 +130,7 @@ impl Traffic {
     pub fn add(&mut self, message: Message) {
         self.add_contact(message);
         while self.messages.len() >= KEPT && self.slots.length() < LAST_SLOT {
-            self.slots = Slots { doublings: self.slots.doublings + 1, used: BTreeMap::new() };
+            self.slots = Slots { doublings: self.slots.doublings + 1, used: LeanMap::new() };
             self.messages.retain(|kept| self.slots.take(kept));
         }
         if self.messages.len() < KEPT && self.slots.take(&message) {

@@ -1,5 +1,6 @@
 //! What faults did in a run.
 
+use broker_types::lean::LeanMap;
 use std::collections::BTreeMap;
 
 /// Identifies an installed fault. Each number is used once per run.
@@ -12,7 +13,7 @@ pub type Effects = BTreeMap<&'static str, u64>;
 
 /// The effects of all faults of a run. No other lock is taken while this one is held.
 #[derive(Default)]
-pub(crate) struct EffectCounters(BTreeMap<FaultId, Effects>);
+pub(crate) struct EffectCounters(LeanMap<FaultId, Effects>);
 
 impl EffectCounters {
     pub(crate) fn count(&mut self, fault: FaultId, effect: &'static str, by: u64) {

@@ -10,6 +10,7 @@ use crate::seed::{DurationRange, below};
 use crate::timers::{Action, Timers};
 use crate::trace::Trace;
 use broker_env::Completer;
+use broker_types::lean::LeanMap;
 use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
@@ -59,11 +60,11 @@ pub(crate) struct Store {
 }
 
 struct State {
-    objects: BTreeMap<String, Bytes>,
+    objects: LeanMap<String, Bytes>,
     /// See [`StoreFault::Elsewhere`].
-    elsewhere: BTreeMap<HostId, BTreeMap<String, Bytes>>,
+    elsewhere: LeanMap<HostId, LeanMap<String, Bytes>>,
     /// Each with the requests that wait for its end.
-    faults: BTreeMap<FaultId, (HostId, StoreFault, Vec<Request>)>,
+    faults: LeanMap<FaultId, (HostId, StoreFault, Vec<Request>)>,
     chance: ChaCha8Rng,
 }
 
@@ -76,7 +77,7 @@ impl Store {
         chance: ChaCha8Rng,
     ) -> Arc<Self> {
         let state =
-            Mutex::new(State { objects: BTreeMap::new(), elsewhere: BTreeMap::new(), faults: BTreeMap::new(), chance });
+            Mutex::new(State { objects: LeanMap::new(), elsewhere: LeanMap::new(), faults: LeanMap::new(), chance });
         Arc::new(Store { alarm, events, effects, trace, state })
     }
 
@@ -166,7 +167,7 @@ impl Store {
         Ok(bytes)
     }
 
-    fn with_objects<T>(&self, host: HostId, act: impl FnOnce(&mut BTreeMap<String, Bytes>) -> T) -> T {
+    fn with_objects<T>(&self, host: HostId, act: impl FnOnce(&mut LeanMap<String, Bytes>) -> T) -> T {
         let is_elsewhere = self.hit(host, StoreFault::Elsewhere, "requests-misdirected").is_some();
         let state = &mut *lock(&self.state);
         act(if is_elsewhere { state.elsewhere.entry(host).or_default() } else { &mut state.objects })

@@ -200,7 +200,7 @@ impl Client {
     /// Returns the cached nodes.
     #[must_use]
     pub fn nodes(&self) -> BTreeMap<NodeId, NodeAddress> {
-        lock(&self.core.metadata).nodes().clone()
+        lock(&self.core.metadata).nodes().clone().into_iter().lean_collect()
     }
 
     /// The cluster's level of the feature `transaction.version`, which selects the protocol of transactions. 0 before the first
@@ -426,7 +426,7 @@ pub(crate) fn read_metadata(answer: &MetadataResponse) -> MetadataAnswer {
     MetadataAnswer {
         cluster_id: answer.cluster_id.as_ref().map(ToString::to_string),
         controller: from_broker_id(answer.controller_id),
-        nodes: nodes.lean_collect(),
+        nodes: nodes.collect(),
         topics: topics.collect(),
     }
 }

@@ -16,14 +16,14 @@ use crate::features::Features;
 use crate::metadata_cache::NodeAddress;
 use crate::signal::{Alarm, Signal, lock};
 use broker_env::{Connection, ReadHalf, SharedEnv, WriteHalf};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, MonoTime, NodeId};
 use broker_wire::api_versions::highest_common_version;
 use broker_wire::frame::FrameReader;
 use broker_wire::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse, Request, Response, StrBytes};
 use broker_wire::{decode_response, encode_request, produce_request};
 use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
@@ -130,7 +130,7 @@ pub(crate) enum Reply {
 pub(crate) struct Lane {
     config: LinkConfig,
     pub(crate) inbox: Arc<Inbox>,
-    links: Mutex<BTreeMap<NodeId, Arc<Link>>>,
+    links: Mutex<LeanMap<NodeId, Arc<Link>>>,
     backoff: Arc<Mutex<Backoff>>,
 }
 
@@ -258,7 +258,7 @@ struct Up {
     oldest_since: MonoTime,
     next_correlation_id: i32,
     /// The common versions.
-    versions: BTreeMap<ApiKey, i16>,
+    versions: LeanMap<ApiKey, i16>,
     /// Wakes the link's task.
     task: Waker,
     /// A write failed or the link was closed. The task then ends the connection.
@@ -456,7 +456,7 @@ impl Link {
         self.inbox.signal.raise();
     }
 
-    async fn connect_and_agree(&self) -> Option<(ReadHalf, FrameReader, WriteHalf, BTreeMap<ApiKey, i16>)> {
+    async fn connect_and_agree(&self) -> Option<(ReadHalf, FrameReader, WriteHalf, LeanMap<ApiKey, i16>)> {
         let connected = self.config.connector.connect(&*self.config.env, &self.host, self.port).await;
         let Connection { mut reader, mut writer, .. } = match connected {
             Ok((connection, _)) => connection,
@@ -629,6 +629,6 @@ fn read_api_versions(version: i16, frame: Bytes) -> Option<ApiVersionsResponse> 
     }
 }
 
-fn agree(answer: &ApiVersionsResponse) -> BTreeMap<ApiKey, i16> {
-    ApiKey::ALL.iter().filter_map(|api| Some((*api, highest_common_version(*api, answer)?))).lean_collect()
+fn agree(answer: &ApiVersionsResponse) -> LeanMap<ApiKey, i16> {
+    ApiKey::ALL.iter().filter_map(|api| Some((*api, highest_common_version(*api, answer)?))).collect()
 }

@@ -6,7 +6,7 @@ use crate::consumer::group::{
     commit_topics, lookup_topics,
 };
 use crate::error::ClientError;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::{ErrorCode, GroupId, MemberId, NodeId, TopicPartition};
 use broker_wire::messages::groups::{
     DescribedConsumerGroup, DescribedGroup, OffsetDeleteTopic, OffsetFetchGroup, OffsetFetchGroups, OffsetFetchResult,
@@ -196,7 +196,7 @@ impl Admin {
     /// `default.api.timeout.ms`, the last error.
     pub async fn delete_offsets(&self, group: &GroupId, partitions: &[TopicPartition]) -> Result<(), ClientError> {
         let make = |_| {
-            let mut topics: BTreeMap<_, Vec<i32>> = BTreeMap::new();
+            let mut topics: LeanMap<_, Vec<i32>> = LeanMap::new();
             for partition in partitions {
                 topics.entry(partition.topic.clone()).or_default().push(partition.partition);
             }

@@ -5,8 +5,9 @@
 //! cannot send the client back to a former leader. A new topic id means a new topic, which starts again from its first
 //! epoch.
 
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, TopicId, TopicName, TopicPartition};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The address of a node.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -45,7 +46,7 @@ pub struct PartitionMetadata {
 pub(crate) struct MetadataAnswer {
     pub(crate) cluster_id: Option<String>,
     pub(crate) controller: Option<NodeId>,
-    pub(crate) nodes: BTreeMap<NodeId, NodeAddress>,
+    pub(crate) nodes: LeanMap<NodeId, NodeAddress>,
     pub(crate) topics: Vec<(TopicName, Result<TopicMetadata, ErrorCode>)>,
 }
 
@@ -54,12 +55,12 @@ pub(crate) struct MetadataAnswer {
 pub(crate) struct MetadataCache {
     pub(crate) cluster_id: Option<String>,
     pub(crate) controller: Option<NodeId>,
-    nodes: BTreeMap<NodeId, NodeAddress>,
-    topics: BTreeMap<TopicName, TopicMetadata>,
+    nodes: LeanMap<NodeId, NodeAddress>,
+    topics: LeanMap<TopicName, TopicMetadata>,
     /// The errors of wanted topics that are missing in `topics` or out of date.
-    errors: BTreeMap<TopicName, ErrorCode>,
+    errors: LeanMap<TopicName, ErrorCode>,
     /// The topics that the client uses.
-    wanted: BTreeSet<TopicName>,
+    wanted: LeanSet<TopicName>,
     /// Counts the merged responses.
     version: u64,
     /// The time of the last merged response.
@@ -167,7 +168,7 @@ impl MetadataCache {
         self.version
     }
 
-    pub(crate) fn nodes(&self) -> &BTreeMap<NodeId, NodeAddress> {
+    pub(crate) fn nodes(&self) -> &LeanMap<NodeId, NodeAddress> {
         &self.nodes
     }
 
@@ -203,7 +204,7 @@ mod tests {
         let topic = TopicMetadata { id: Some(Uuid(id)), partitions: BTreeMap::from([(0, partition)]) };
         let node = |n: i32| (NodeId(n), NodeAddress { host: format!("b{n}"), port: 9092, rack: None });
         MetadataAnswer {
-            nodes: BTreeMap::from([node(1), node(2), node(3)]),
+            nodes: LeanMap::from([node(1), node(2), node(3)]),
             topics: vec![("orders".into(), Ok(topic))],
             ..MetadataAnswer::default()
         }

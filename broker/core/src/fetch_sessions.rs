@@ -6,11 +6,10 @@
 //! Kafka still reads all partitions of a session for each request. Here, a partition without news *rests*: requests leave it out
 //! until its replica changes or the client lists it. The responses are the same, and idle partitions cost no time.
 
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{BrokerEpoch, BrokerId, ErrorCode, MonoTime, Offset, TopicIdPartition};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The most partitions in all sessions together.
@@ -62,7 +61,7 @@ pub struct FetchSessions<W, K = TopicIdPartition> {
     slots: usize,
     /// Chooses the ids. They are random because clients may still use those that this broker gave out before a restart.
     rng: ChaCha8Rng,
-    sessions: BTreeMap<i32, Session<W, K>>,
+    sessions: LeanMap<i32, Session<W, K>>,
     /// The number of partitions in all sessions.
     partitions: usize,
     rests: Rests<W, K>,
@@ -71,7 +70,7 @@ pub struct FetchSessions<W, K = TopicIdPartition> {
 #[derive(Clone, PartialEq, Debug)]
 struct Rests<W, K> {
     /// Each resting partition with the id of its session.
-    current: BTreeSet<(K, i32)>,
+    current: LeanSet<(K, i32)>,
     /// The rests that have ended since [`FetchSessions::take_woken`].
     ended: Vec<Woken<W>>,
 }
@@ -85,8 +84,8 @@ struct Session<W, K> {
     last_used: MonoTime,
     reader: Reader,
     /// The partitions that each request reads.
-    awake: BTreeMap<K, Partition<W>>,
-    resting: BTreeMap<K, Partition<W>>,
+    awake: LeanMap<K, Partition<W>>,
+    resting: LeanMap<K, Partition<W>>,
     /// The number of the last request, once it is being read.
     reading: Option<u64>,
     /// The partitions that woke between the arrival of the last request and its first read.
@@ -131,8 +130,8 @@ impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
     /// At most `slots` sessions exist at the same time.
     #[must_use]
     pub fn new(slots: usize, rng: ChaCha8Rng) -> Self {
-        let rests = Rests { current: BTreeSet::new(), ended: Vec::new() };
-        FetchSessions { slots, rng, sessions: BTreeMap::new(), partitions: 0, rests }
+        let rests = Rests { current: LeanSet::new(), ended: Vec::new() };
+        FetchSessions { slots, rng, sessions: LeanMap::new(), partitions: 0, rests }
     }
 
     /// Begins a session with the partitions of a complete request. `None` if there is no room for it.
@@ -143,7 +142,7 @@ impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
         partitions: impl IntoIterator<Item = (K, W)>,
     ) -> Option<SessionEpoch> {
         let new = |wanted| Partition { wanted, sent: None, waits_since: 0 };
-        let partitions: BTreeMap<_, _> = partitions.into_iter().map(|(id, wanted)| (id, new(wanted))).lean_collect();
+        let partitions: LeanMap<_, _> = partitions.into_iter().map(|(id, wanted)| (id, new(wanted))).collect();
         if partitions.is_empty() || !self.make_room(now, follower.is_some(), partitions.len()) {
             return None;
         }
@@ -158,7 +157,7 @@ impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
             last_used: now,
             reader: Reader::default(),
             awake: partitions,
-            resting: BTreeMap::new(),
+            resting: LeanMap::new(),
             reading: None,
             missed: Vec::new(),
             requests: 0,

@@ -7,8 +7,8 @@
 //! Produce requests with acks=all wait inside the replica instead, which decides when their records are committed.
 
 use crate::log::{Ends, ReadLimit};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{MonoTime, Offset};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// One condition that releases a request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -23,11 +23,11 @@ pub struct Watch<P> {
 /// Waiting requests `R` that watch partitions `P`. The caller limits how many there are.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Purgatory<R, P> {
-    waiting: BTreeMap<R, Waiting<P>>,
+    waiting: LeanMap<R, Waiting<P>>,
     /// The watchers of each partition, in the order they were parked. The map makes removing one cheap: when a record
     /// arrives, ten thousand requests that watch the same partition leave together.
-    watchers: BTreeMap<(P, u64), (R, ReadLimit, Offset)>,
-    deadlines: BTreeSet<(MonoTime, R)>,
+    watchers: LeanMap<(P, u64), (R, ReadLimit, Offset)>,
+    deadlines: LeanSet<(MonoTime, R)>,
     /// Greater than the turn of every watch; 0 if there is none.
     next_turn: u64,
 }
@@ -42,7 +42,7 @@ struct Waiting<P> {
 
 impl<R, P> Default for Purgatory<R, P> {
     fn default() -> Self {
-        Purgatory { waiting: BTreeMap::new(), watchers: BTreeMap::new(), deadlines: BTreeSet::new(), next_turn: 0 }
+        Purgatory { waiting: LeanMap::new(), watchers: LeanMap::new(), deadlines: LeanSet::new(), next_turn: 0 }
     }
 }
 

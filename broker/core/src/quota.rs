@@ -5,8 +5,9 @@
 
 use crate::metadata::{QuotaEntity, SecurityImage};
 use broker_types::MonoTime;
+use broker_types::lean::LeanMap;
 use broker_wire::records::metadata::QuotaName;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 pub const USER: &str = "user";
@@ -116,7 +117,7 @@ impl Quota {
 /// What the clients of one node have used.
 #[derive(Default)]
 pub struct Meters {
-    all: BTreeMap<(Kind, QuotaEntity), Meter>,
+    all: LeanMap<(Kind, QuotaEntity), Meter>,
     next_sweep: MonoTime,
 }
 

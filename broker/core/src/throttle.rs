@@ -4,10 +4,10 @@
 //! of a fetch is known only afterwards, so a fetch may overdraw the rate. The next one waits until that debt is paid.
 
 use crate::metadata::{MetadataImage, TopicConfigs, listed_replica};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{BrokerId, MonoTime, TopicId, TopicIdPartition, TopicName};
 use broker_wire::records::metadata::ConfigResourceType;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Unused rate is saved for this long. That covers a fetch that waits for other partitions.
@@ -38,7 +38,7 @@ pub enum Traffic {
 pub struct Throttle {
     bytes_per_second: u64,
     /// The throttled partitions of each topic; `None` for all. Empty without a rate.
-    listed: BTreeMap<TopicId, Option<BTreeSet<i32>>>,
+    listed: LeanMap<TopicId, Option<LeanSet<i32>>>,
     /// What may be copied at the time `at`, in billionths of a byte.
     balance: i128,
     at: MonoTime,
@@ -61,9 +61,9 @@ impl Throttle {
             let list = values.get(list_key)?;
             let topic = image.topic_by_name(&TopicName::from(&*resource.name))?.id;
             let own = list.split(',').filter_map(listed_replica).filter(|(_, holder)| *holder == broker.0);
-            Some((topic, (list.trim() != "*").then(|| own.map(|(partition, _)| partition).lean_collect())))
+            Some((topic, (list.trim() != "*").then(|| own.map(|(partition, _)| partition).collect())))
         });
-        self.listed = listed.lean_collect();
+        self.listed = listed.collect();
     }
 
     /// How the records for `follower` count; `None` if this broker's replica of the partition is not throttled.

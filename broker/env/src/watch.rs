@@ -7,7 +7,7 @@
 //! A receiver stays registered until the next change, even if its future is dropped. A loop can therefore wait for a rare
 //! change in each turn, at the cost of reading one number.
 
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 use std::future::poll_fn;
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -25,7 +25,7 @@ struct Shared<T> {
 #[derive(Default)]
 struct Waiting {
     /// By the number of their registration.
-    tasks: BTreeMap<u64, Waker>,
+    tasks: LeanMap<u64, Waker>,
     next: u64,
 }
 

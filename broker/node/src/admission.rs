@@ -16,7 +16,7 @@
 
 use crate::config::Settings;
 use broker_core::metadata::TopicConfigs;
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
@@ -47,7 +47,7 @@ struct Open {
     descriptors: Option<i64>,
     connections: i64,
     /// Only addresses with a connection.
-    by_address: BTreeMap<IpAddr, i64>,
+    by_address: LeanMap<IpAddr, i64>,
 }
 
 impl Open {

@@ -2,9 +2,9 @@
 
 use crate::config::Config;
 use broker_core::metadata::{MetadataImage, TopicConfigs, TopicImage};
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, Offset, TopicId};
 use broker_wire::record_batch::{Compression, RecordBatch, TimestampType};
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The largest batch after decompression.
@@ -51,7 +51,7 @@ pub(crate) struct BatchRules(Mutex<Known>);
 struct Known {
     /// The last offset of the metadata log that they are based on.
     offset: Option<Offset>,
-    rules: BTreeMap<TopicId, Arc<Rules>>,
+    rules: LeanMap<TopicId, Arc<Rules>>,
 }
 
 impl BatchRules {
@@ -59,7 +59,7 @@ impl BatchRules {
     pub(crate) fn of(&self, image: &MetadataImage, topic: &TopicImage, config: &Config) -> Arc<Rules> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.offset != image.last_offset() {
-            *known = Known { offset: image.last_offset(), rules: BTreeMap::new() };
+            *known = Known { offset: image.last_offset(), rules: LeanMap::new() };
         }
         let read = || Arc::new(Rules::new(TopicConfigs::new(image, &topic.name, config.node_id, &config.given)));
         known.rules.entry(topic.id).or_insert_with(read).clone()

@@ -6,9 +6,8 @@
 use crate::config::{Config, VOTERS, VoterEndpoint, parse_voters};
 use broker_core::raft::VoterChange;
 use broker_types::NodeId;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanCollect, LeanMap, LeanSet};
 use broker_wire::records::control::{RecordedVoter, VoterListener, Voters};
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 /// The largest number of addresses that are kept besides those of the voters.
@@ -30,9 +29,9 @@ struct Known {
     /// A Voters record is committed.
     is_upgraded: bool,
     /// The addresses of leaders, and of former voters, one of which may still lead.
-    learned: BTreeMap<NodeId, VoterEndpoint>,
+    learned: LeanMap<NodeId, VoterEndpoint>,
     /// The voters whose configured address has failed last.
-    unreachable: BTreeSet<NodeId>,
+    unreachable: LeanSet<NodeId>,
 }
 
 impl Controllers {

@@ -5,9 +5,9 @@
 use crate::config::Config;
 use crate::storage::{LogDir, LogDirContents, MetaProperties, StorageError};
 use broker_env::{SharedEnv, watch};
+use broker_types::lean::LeanMap;
 use broker_types::{BrokerEpoch, DirectoryId, Offset, TopicIdPartition, TopicName, Uuid};
 use rand_core::Rng;
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
@@ -20,7 +20,7 @@ pub(crate) struct LogDirs {
     /// Changes when a directory goes offline.
     pub(crate) failures: watch::Sender<()>,
     /// The replicas whose directory is another one in the metadata.
-    unreported: Mutex<BTreeMap<TopicIdPartition, DirectoryId>>,
+    unreported: Mutex<LeanMap<TopicIdPartition, DirectoryId>>,
     /// There is a new one of those.
     pub(crate) to_report: Notify,
 }
@@ -33,7 +33,7 @@ struct Known {
 }
 
 /// The directories that could be opened, by index.
-pub(crate) type Opened = BTreeMap<usize, (LogDir, LogDirContents)>;
+pub(crate) type Opened = LeanMap<usize, (LogDir, LogDirContents)>;
 
 impl LogDirs {
     /// Reads all directories. One of several may fail, unless it has the metadata log.
@@ -100,7 +100,7 @@ impl LogDirs {
         self.all[index].is_online.swap(false, Ordering::SeqCst)
     }
 
-    pub(crate) fn unreported(&self) -> MutexGuard<'_, BTreeMap<TopicIdPartition, DirectoryId>> {
+    pub(crate) fn unreported(&self) -> MutexGuard<'_, LeanMap<TopicIdPartition, DirectoryId>> {
         self.unreported.lock().expect("never held across a panic")
     }
 }

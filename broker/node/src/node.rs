@@ -20,9 +20,10 @@ use broker_core::throttle::Throttle;
 use broker_core::transaction;
 use broker_env::SharedEnv;
 use broker_env::watch;
+use broker_types::lean::LeanSet;
 use broker_types::observation::{DirectoryOffline, Level, LogDirFailed};
 use broker_types::{BrokerEpoch, DirectoryId, Observation, Observer, Offset, TopicIdPartition, TopicName, Uuid};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -95,7 +96,7 @@ pub(crate) struct Node {
     /// The producer ids that the controller assigned to this broker: next and end.
     pub(crate) producer_ids: tokio::sync::Mutex<Option<(i64, i64)>>,
     /// Topics that are being created because a client asked for their metadata.
-    pub(crate) creating: Mutex<BTreeSet<TopicName>>,
+    pub(crate) creating: Mutex<LeanSet<TopicName>>,
     /// The bound ports by listener name. They differ from `listeners` for port 0.
     pub(crate) bound: Mutex<BTreeMap<String, u16>>,
     pub(crate) batch_rules: BatchRules,

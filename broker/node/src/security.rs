@@ -10,9 +10,9 @@ use broker_core::quota::{Meters, Quota, USER};
 use broker_env::SharedEnv;
 use broker_security::Connector;
 use broker_types::MonoTime;
+use broker_types::lean::LeanSet;
 use broker_wire::records::metadata::{MetadataRecord, UserScramCredentialRecord};
 use bytes::BytesMut;
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
@@ -33,7 +33,7 @@ pub(crate) struct Security {
     pub(crate) is_loaded: AtomicBool,
     meters: Mutex<Meters>,
     /// The former spellings of principals that the log has a warning for.
-    pub(crate) warned: Mutex<BTreeSet<Arc<str>>>,
+    pub(crate) warned: Mutex<LeanSet<Arc<str>>>,
 }
 
 impl Security {

@@ -12,6 +12,7 @@ mod controller;
 mod coordinator;
 mod group;
 mod leader_epoch_cache;
+mod lean_maps;
 mod metadata_delta;
 mod metadata_image;
 mod partition;

@@ -3,7 +3,8 @@
 use crate::evidence::context::{Context, PartitionRules};
 use crate::evidence::history::SimTime;
 use broker_types::NodeId;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use broker_types::lean::LeanMap;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// What does not work at the moment. Everything else does.
@@ -64,18 +65,18 @@ pub(crate) struct Surroundings {
     /// Oldest first.
     past: VecDeque<Period>,
     /// When each pair of nodes was cut off from each other.
-    cut_at: BTreeMap<(NodeId, NodeId), SimTime>,
+    cut_at: LeanMap<(NodeId, NodeId), SimTime>,
     /// Since when each broker is fenced.
-    fenced: BTreeMap<NodeId, SimTime>,
+    fenced: LeanMap<NodeId, SimTime>,
     /// When each broker last held back replication because of a throttle.
-    throttled_at: BTreeMap<NodeId, SimTime>,
+    throttled_at: LeanMap<NodeId, SimTime>,
     /// When a link or a disk last recovered. A request from before may hang until its timeout.
     unblocked: Option<SimTime>,
     active_controller: Option<NodeId>,
     /// The active controller has been down since it last committed a change of a partition.
     may_elect: bool,
     /// The nodes that have followed any controller, and whether they have found the active one.
-    followers: BTreeMap<NodeId, bool>,
+    followers: LeanMap<NodeId, bool>,
     /// The committed voters and all that may replace them. Empty while the voters are the configured ones.
     possible_voters: Vec<VoterList>,
 }

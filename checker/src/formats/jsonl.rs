@@ -2,8 +2,8 @@
 
 use crate::evidence::context::Context;
 use crate::evidence::history::{History, Op, OpId, OpKind, SessionId, SimTime};
+use broker_types::lean::{LeanMap, LeanSet};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -26,9 +26,9 @@ pub fn read_history(text: &str) -> Result<History, String> {
 pub fn read_recording(text: &str) -> Result<(Option<Context>, History), String> {
     let mut context = None;
     let mut history = History::default();
-    let (mut ids, mut values) = (BTreeSet::new(), BTreeSet::new());
+    let (mut ids, mut values) = (LeanSet::new(), LeanSet::new());
     // For each session, the latest invocation so far.
-    let mut latest: BTreeMap<SessionId, (SimTime, OpId)> = BTreeMap::new();
+    let mut latest: LeanMap<SessionId, (SimTime, OpId)> = LeanMap::new();
     for (number, line) in (1..).zip(text.lines()) {
         let wrong = |what: String| format!("line {number}: {what}");
         let line = line.trim();

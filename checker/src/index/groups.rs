@@ -3,9 +3,8 @@
 use crate::evidence::history::{Assign, CommitOffsets, FetchOffsets, OpKind, Outcome, SessionId, SimTime};
 use crate::index::Index;
 use crate::index::transactions::{Fate, Transaction};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_types::{Offset, TopicIdPartition};
-use std::collections::BTreeSet;
 
 /// The operations of one group, as indexes into the history.
 pub(crate) struct GroupView {
@@ -15,7 +14,7 @@ pub(crate) struct GroupView {
     pub(crate) commits: Vec<u32>,
     pub(crate) fetches: Vec<u32>,
     /// Sessions that got an assignment or committed for the group.
-    pub(crate) sessions: BTreeSet<SessionId>,
+    pub(crate) sessions: LeanSet<SessionId>,
 }
 
 /// The position of a group in a partition at the end.
@@ -46,7 +45,7 @@ impl GroupView {
             revokes: Vec::new(),
             commits: Vec::new(),
             fetches: Vec::new(),
-            sessions: BTreeSet::new(),
+            sessions: LeanSet::new(),
         }
     }
 
@@ -61,10 +60,10 @@ impl GroupView {
     }
 
     /// All partitions that were assigned or committed.
-    pub(crate) fn partitions(&self, index: &Index<'_>) -> BTreeSet<TopicIdPartition> {
+    pub(crate) fn partitions(&self, index: &Index<'_>) -> LeanSet<TopicIdPartition> {
         let assigned = self.assigns.iter().flat_map(|at| index.assign(*at).partitions.iter().copied());
         let committed = self.commits.iter().flat_map(|at| index.commit(*at).offsets.iter().map(|(at, _)| *at));
-        assigned.chain(committed).lean_collect()
+        assigned.chain(committed).collect()
     }
 
     /// The commits for `partition` that may have taken effect, with their offsets.

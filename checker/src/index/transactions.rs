@@ -1,7 +1,7 @@
 //! The transactions in a history: their operations and outcomes.
 
 use crate::evidence::history::{Op, OpKind, Outcome, SessionId};
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 
 /// The outcome of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,13 +31,13 @@ pub(crate) struct Transaction {
 pub(crate) struct Transactions {
     pub(crate) all: Vec<Transaction>,
     /// The transaction of each operation.
-    of: BTreeMap<u32, u32>,
+    of: LeanMap<u32, u32>,
 }
 
 impl Transactions {
     pub(crate) fn new(ops: &[Op]) -> Self {
         let mut transactions = Transactions::default();
-        let mut open: BTreeMap<SessionId, u32> = BTreeMap::new();
+        let mut open: LeanMap<SessionId, u32> = LeanMap::new();
         for (at, op) in (0..).zip(ops) {
             match &op.kind {
                 OpKind::Begin => {

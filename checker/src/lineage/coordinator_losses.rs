@@ -3,13 +3,12 @@
 use crate::evidence::history::SimTime;
 use crate::evidence::ledger::{LedgerEntry, Lost, Reason};
 use crate::evidence::summary::{Link, Scope};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{CoordinatorLoaded, TransactionChanged};
 use broker_types::{
     CoordinatorKind, GroupId, GroupState, LeaderEpoch, MemberId, NodeId, Observation, ProducerEpoch, ProducerId,
     TopicId, TopicIdPartition, TransactionState, TransactionalId,
 };
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A partition of a coordinators' topic.
 type Home = (CoordinatorKind, i32);
@@ -17,16 +16,16 @@ type Home = (CoordinatorKind, i32);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CoordinatorLosses {
     /// The number of partitions of each topic.
-    partitions: BTreeMap<CoordinatorKind, i32>,
+    partitions: LeanMap<CoordinatorKind, i32>,
     /// The last leader epoch that gave up committed records.
-    gave_up: BTreeMap<Home, LeaderEpoch>,
+    gave_up: LeanMap<Home, LeaderEpoch>,
     /// The epoch in which a node last loaded a partition.
-    loaded: BTreeMap<(NodeId, Home), LeaderEpoch>,
-    groups: BTreeMap<GroupId, Group>,
-    transactions: BTreeMap<TransactionalId, Transactional>,
-    owners: BTreeMap<ProducerId, TransactionalId>,
+    loaded: LeanMap<(NodeId, Home), LeaderEpoch>,
+    groups: LeanMap<GroupId, Group>,
+    transactions: LeanMap<TransactionalId, Transactional>,
+    owners: LeanMap<ProducerId, TransactionalId>,
     /// The groups for which each producer has sent offsets.
-    offsets: BTreeMap<ProducerId, BTreeSet<GroupId>>,
+    offsets: LeanMap<ProducerId, LeanSet<GroupId>>,
     /// Expiries and late requests.
     events: Vec<LedgerEntry>,
 }
@@ -36,11 +35,11 @@ struct Group {
     first_seen: Option<SimTime>,
     has_members: bool,
     /// The topics in the target assignment of each member.
-    targets: BTreeMap<MemberId, BTreeSet<TopicId>>,
+    targets: LeanMap<MemberId, LeanSet<TopicId>>,
     /// The members whose removal is written, but not committed.
-    leaving: BTreeSet<MemberId>,
+    leaving: LeanSet<MemberId>,
     /// All topics that were ever assigned.
-    topics: BTreeSet<TopicId>,
+    topics: LeanSet<TopicId>,
     /// Its coordinator deleted offsets, perhaps after it had written that the group is empty.
     may_have_expired: bool,
     /// When a coordinator reported something about it, ascending.
@@ -52,7 +51,7 @@ struct Transactional {
     /// When a coordinator reported something about it, ascending.
     reports: Vec<SimTime>,
     /// All partitions that its transactions had.
-    partitions: BTreeSet<TopicIdPartition>,
+    partitions: LeanSet<TopicIdPartition>,
     is_open: bool,
     /// When it reported an abort, ascending.
     aborts: Vec<SimTime>,
@@ -133,7 +132,7 @@ impl CoordinatorLosses {
             }
             Observation::MemberChanged(fact) => {
                 let group = self.groups.entry(fact.group.clone()).or_default();
-                let topics: BTreeSet<_> = fact.target.iter().map(|partition| partition.topic).lean_collect();
+                let topics: LeanSet<_> = fact.target.iter().map(|partition| partition.topic).collect();
                 group.topics.extend(&topics);
                 group.targets.insert(fact.member.clone(), topics);
                 &fact.group
@@ -244,7 +243,7 @@ impl CoordinatorLosses {
     }
 
     /// Appends what follows from the losses of partitions, which `ledger` has already. These entries only describe a loss.
-    pub(crate) fn list(&self, homes: &BTreeMap<Home, TopicIdPartition>, ledger: &mut Vec<LedgerEntry>) {
+    pub(crate) fn list(&self, homes: &LeanMap<Home, TopicIdPartition>, ledger: &mut Vec<LedgerEntry>) {
         let home_in = |partition| homes.iter().find(|(_, id)| **id == partition).map(|(home, _)| *home);
         for entry in ledger.clone() {
             match entry.lost {
@@ -270,7 +269,7 @@ impl CoordinatorLosses {
     }
 
     /// Where each group and transactional id is stored, and what each id writes.
-    pub(crate) fn links(&self, homes: &BTreeMap<Home, TopicIdPartition>) -> Vec<Link> {
+    pub(crate) fn links(&self, homes: &LeanMap<Home, TopicIdPartition>) -> Vec<Link> {
         let stored = |kind, name: &str, to, since: Option<SimTime>| {
             Some(Link { from: Scope::Partition(*homes.get(&self.home(kind, name))?), to, since: since? })
         };

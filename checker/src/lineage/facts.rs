@@ -4,9 +4,9 @@
 //! change the result, as long as the records that replaced others stay on the path.
 
 use super::log_model::Runs;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{Appended, CoordinatorFact, CoordinatorWrote};
 use broker_types::{GroupState, LeaderEpoch, NodeId, Offset, TransactionState};
-use std::collections::BTreeMap;
 
 /// One batch, as its coordinator wrote it. The log may have merged it with its neighbors.
 #[derive(Clone, Debug)]
@@ -53,10 +53,10 @@ struct Replica {
 /// See the module's documentation.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Facts {
-    terms: BTreeMap<LeaderEpoch, Term>,
-    replicas: BTreeMap<NodeId, Replica>,
+    terms: LeanMap<LeaderEpoch, Term>,
+    replicas: LeanMap<NodeId, Replica>,
     /// Cleaners have relied on the logs up to these ends, by the epoch of the last record. That includes the markers of cleaned records.
-    relied_on: BTreeMap<Option<LeaderEpoch>, Offset>,
+    relied_on: LeanMap<Option<LeaderEpoch>, Offset>,
     /// The highest offset up to which a replica was cleaned, exclusive.
     cleaned: Offset,
     /// A follower fetched a tombstone or a marker only after a cleaner could have removed it (`delete.retention.ms`).

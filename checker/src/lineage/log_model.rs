@@ -176,8 +176,8 @@ impl Runs {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use broker_types::lean::LeanMap;
     use proptest::prelude::*;
-    use std::collections::BTreeMap;
 
     type Epoch = Option<LeaderEpoch>;
 
@@ -221,7 +221,7 @@ mod tests {
     struct Naive {
         start: i64,
         end: i64,
-        epochs: BTreeMap<i64, Epoch>,
+        epochs: LeanMap<i64, Epoch>,
     }
 
     impl Naive {
@@ -255,7 +255,7 @@ mod tests {
                     let start = (naive.end + 2 - count).max(0);
                     runs.set_start(Offset(start));
                     if start > naive.end {
-                        (naive.end, naive.epochs) = (start, BTreeMap::new());
+                        (naive.end, naive.epochs) = (start, LeanMap::new());
                     }
                     naive.start = start;
                 }

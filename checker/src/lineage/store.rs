@@ -2,15 +2,15 @@
 
 use super::log_model::Runs;
 use crate::evidence::end_state::BatchEnd;
+use broker_types::lean::LeanMap;
 use broker_types::observation::RemoteState;
 use broker_types::{Offset, Uuid};
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 
 /// Deleted segments stay, with their last state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Store(pub(crate) BTreeMap<Uuid, Segment>);
+pub(crate) struct Store(pub(crate) LeanMap<Uuid, Segment>);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Segment {

@@ -7,9 +7,9 @@ use super::tree::Tree;
 use crate::evidence::history::SimTime;
 use crate::evidence::ledger::{LedgerEntry, Lost, NEVER, Reason};
 use crate::evidence::summary::LostBatch;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{Appended, HighWatermark};
 use broker_types::{LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition};
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The time in which one broker acted as leader of one epoch.
@@ -32,7 +32,7 @@ struct Term {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Terms {
-    terms: BTreeMap<LeaderEpoch, Term>,
+    terms: LeanMap<LeaderEpoch, Term>,
 }
 
 impl Term {
@@ -103,7 +103,7 @@ impl Terms {
     }
 
     pub(crate) fn lost_power(&mut self, node: NodeId) {
-        if let Some(term) = self.terms.values_mut().next_back().filter(|term| term.node == node) {
+        if let Some(term) = self.terms.last_value_mut().filter(|term| term.node == node) {
             term.has_lost_power = true;
         }
     }
@@ -233,7 +233,7 @@ impl Terms {
         expiration_ms: u64,
         ledger: &mut Vec<LedgerEntry>,
     ) {
-        let mut earlier: BTreeMap<ProducerId, Vec<(LeaderEpoch, Offset, SimTime)>> = BTreeMap::new();
+        let mut earlier: LeanMap<ProducerId, Vec<(LeaderEpoch, Offset, SimTime)>> = LeanMap::new();
         for (epoch, batch) in tree.all() {
             let Some((stamp, term)) = batch.stamp().zip(self.terms.get(&epoch)) else { continue };
             let earlier = earlier.entry(stamp.id).or_default();

@@ -2,9 +2,9 @@
 
 use crate::evidence::end_state::BatchEnd;
 use crate::evidence::history::SimTime;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::Appended;
 use broker_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerStamp};
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
@@ -127,8 +127,8 @@ pub(crate) struct Tree {
     /// Sorted by epoch; the batches of an epoch by offset, without overlaps.
     epochs: Vec<(LeaderEpoch, Vec<Batch>)>,
     /// The same batches by producer, in the same order.
-    producers: BTreeMap<ProducerId, Vec<Place>>,
-    transactional: BTreeSet<ProducerId>,
+    producers: LeanMap<ProducerId, Vec<Place>>,
+    transactional: LeanSet<ProducerId>,
     /// There were more batches than the judge may remember, and it has forgotten all.
     pub(crate) is_full: bool,
 }

@@ -8,9 +8,8 @@
 use crate::evidence::context::Context;
 use crate::evidence::history::{History, OpKind, Outcome, SessionId, SimTime};
 use broker_types::TopicIdPartition;
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The partitions that members of a group have consumed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -55,15 +54,15 @@ struct Held {
 #[must_use]
 pub fn group_gaps(history: &History, ctx: &Context) -> Vec<GroupGaps> {
     let all = held(history);
-    let members: BTreeSet<SessionId> = all.values().flatten().map(|held| held.session).lean_collect();
+    let members: LeanSet<SessionId> = all.values().flatten().map(|held| held.session).collect();
     let mut stops = Vec::new();
-    let mut signs: BTreeMap<SessionId, Vec<SimTime>> = BTreeMap::new();
+    let mut signs: LeanMap<SessionId, Vec<SimTime>> = LeanMap::new();
     for op in history.ops.iter().filter(|op| op.outcome == Outcome::Ok && members.contains(&op.session)) {
         signs.entry(op.session).or_default().extend(op.returned);
         stops.extend(matches!(op.kind, OpKind::Stop).then_some((op.session, op.invoked)));
     }
     signs.values_mut().for_each(|signs| signs.lean_sort());
-    let mut groups: BTreeMap<&str, Vec<PartitionGaps>> = BTreeMap::new();
+    let mut groups: LeanMap<&str, Vec<PartitionGaps>> = LeanMap::new();
     for ((group, partition), held) in all {
         let held = stops.iter().fold(held, |held, stop| interrupted(held, *stop, &signs[&stop.0]));
         let left = held.iter().max_by_key(|one| one.from).and_then(|last| last.until);
@@ -75,10 +74,10 @@ pub fn group_gaps(history: &History, ctx: &Context) -> Vec<GroupGaps> {
 }
 
 /// Returns who had each partition of each group.
-fn held(history: &History) -> BTreeMap<(&str, TopicIdPartition), Vec<Held>> {
-    let mut all: BTreeMap<(&str, TopicIdPartition), Vec<Held>> = BTreeMap::new();
+fn held(history: &History) -> LeanMap<(&str, TopicIdPartition), Vec<Held>> {
+    let mut all: LeanMap<(&str, TopicIdPartition), Vec<Held>> = LeanMap::new();
     // What each member has, by the position in `all`.
-    let mut open: BTreeMap<(&str, SessionId), BTreeMap<TopicIdPartition, usize>> = BTreeMap::new();
+    let mut open: LeanMap<(&str, SessionId), LeanMap<TopicIdPartition, usize>> = LeanMap::new();
     for op in history.ops.iter().filter(|op| op.outcome == Outcome::Ok) {
         let (group, session) = match &op.kind {
             OpKind::Assign(assign) => (assign.group.as_str(), op.session),
@@ -130,7 +129,7 @@ fn interrupted(mut held: Vec<Held>, (session, at): (SessionId, SimTime), signs: 
 }
 
 /// Returns the gaps of one partition.
-fn gaps(mut held: Vec<Held>, signs: &BTreeMap<SessionId, Vec<SimTime>>) -> Vec<Gap> {
+fn gaps(mut held: Vec<Held>, signs: &LeanMap<SessionId, Vec<SimTime>>) -> Vec<Gap> {
     held.lean_sort_by_key(|held| held.from);
     let last_sign = |session: SessionId, before: SimTime| {
         let signs = &signs[&session];

@@ -1,8 +1,8 @@
 //! What happened to the records of a history, by topic, group and cause. This is a measure: the checks decide what is allowed.
 
 use crate::evidence::ledger::Reason;
+use broker_types::lean::LeanMap;
 use broker_types::{Offset, TopicIdPartition};
-use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
@@ -56,7 +56,7 @@ pub struct Harmed {
 type Count = (u64, Option<Offset>);
 
 #[derive(Default)]
-pub(crate) struct Harms(BTreeMap<(Harm, Option<String>, TopicIdPartition, Why), Count>);
+pub(crate) struct Harms(LeanMap<(Harm, Option<String>, TopicIdPartition, Why), Count>);
 
 impl Harms {
     pub(crate) fn add(

@@ -1,9 +1,8 @@
 //! How far consumers were behind the end of the log. This is a measure, not a check: no guarantee limits it.
 
 use crate::evidence::history::{History, OpKind, Outcome, SessionId, SimTime};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{Offset, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The poll that was the furthest behind: the longest time after its next record was known to exist.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,8 +32,8 @@ impl RealtimeLag {
 #[must_use]
 pub fn realtime_lag(history: &History) -> Option<RealtimeLag> {
     // By partition: when which end of the log was known.
-    let mut known: BTreeMap<TopicIdPartition, Vec<(SimTime, Offset)>> = BTreeMap::new();
-    let (mut polls, mut members, mut seeks) = (Vec::new(), BTreeSet::new(), BTreeMap::new());
+    let mut known: LeanMap<TopicIdPartition, Vec<(SimTime, Offset)>> = LeanMap::new();
+    let (mut polls, mut members, mut seeks) = (Vec::new(), LeanSet::new(), LeanMap::new());
     for op in history.ops.iter().filter(|op| op.outcome == Outcome::Ok) {
         let Some(returned) = op.returned else { continue };
         match &op.kind {

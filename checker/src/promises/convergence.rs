@@ -18,8 +18,8 @@ use crate::registry::{
 };
 use crate::steps::storage;
 use crate::verdict::{CheckResult, about};
+use broker_types::lean::LeanMap;
 use broker_types::{GroupState, NodeId, Offset, TopicIdPartition};
-use std::collections::BTreeMap;
 
 /// Checks the end of a run.
 #[must_use]
@@ -213,8 +213,8 @@ fn check_controllers(end: &EndState, ctx: &Context, out: &mut Findings) {
 }
 
 /// The newest registration of every partition, and a node that has it.
-fn newest(end: &EndState) -> BTreeMap<TopicIdPartition, (&Registration, NodeId)> {
-    let mut newest: BTreeMap<TopicIdPartition, (&Registration, NodeId)> = BTreeMap::new();
+fn newest(end: &EndState) -> LeanMap<TopicIdPartition, (&Registration, NodeId)> {
+    let mut newest: LeanMap<TopicIdPartition, (&Registration, NodeId)> = LeanMap::new();
     for image in &end.images {
         for (partition, registration) in &image.partitions {
             let known = newest.entry(*partition).or_insert((registration, image.node));

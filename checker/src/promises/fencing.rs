@@ -4,16 +4,16 @@ use crate::evidence::context::Context;
 use crate::evidence::end_state::{ClientFailure, ClientRole};
 use crate::evidence::history::SimTime;
 use crate::evidence::rule::Rule;
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, GroupId, GroupState, MemberId, Observation, TransactionState, TransactionalId};
-use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Fencing {
     /// The states that coordinators reported, in order of time. A new coordinator reports the state that it has loaded.
-    transactions: BTreeMap<TransactionalId, Vec<(SimTime, TransactionState)>>,
+    transactions: LeanMap<TransactionalId, Vec<(SimTime, TransactionState)>>,
     /// For each report of a group: whether it had members and used the protocol of KIP-848.
-    groups: BTreeMap<GroupId, Vec<(SimTime, bool)>>,
-    instances: BTreeMap<(GroupId, String), Instance>,
+    groups: LeanMap<GroupId, Vec<(SimTime, bool)>>,
+    instances: LeanMap<(GroupId, String), Instance>,
 }
 
 /// A `group.instance.id`.

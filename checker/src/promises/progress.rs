@@ -9,10 +9,9 @@ use crate::evidence::summary::Scope;
 use crate::index::Index;
 use crate::registry::CLIENT_PROGRESS;
 use crate::verdict::{CheckResult, KafkaCheckResult};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use checker_histories::{Proof, Subject};
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// An error with one of these parts is about the request or its sender. It shows that the cluster works.
@@ -40,8 +39,8 @@ struct Wait<'a> {
 }
 
 /// The operations that show each kind of work, and whether the cluster has served each.
-fn attempts<'a>(index: &Index<'a>) -> BTreeMap<Scope<&'a str>, Vec<(u32, bool)>> {
-    let (mut all, mut ids) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<SessionId, &str>::new());
+fn attempts<'a>(index: &Index<'a>) -> LeanMap<Scope<&'a str>, Vec<(u32, bool)>> {
+    let (mut all, mut ids) = (LeanMap::<_, Vec<_>>::new(), LeanMap::<SessionId, &str>::new());
     for (at, op) in (0..).zip(index.ops) {
         let (scope, error) = match &op.kind {
             OpKind::Send(send) => (Some(Scope::Partition(send.partition)), &send.error),
@@ -90,8 +89,8 @@ fn waits<'a>(
 
 /// From the revocation of a partition until it goes to a member that was in the group all the time.
 fn rebalances<'a>(index: &Index<'a>, ctx: &Context) -> Vec<Wait<'a>> {
-    let (mut all, mut revoked, mut joined) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-    let mut owners = BTreeMap::new();
+    let (mut all, mut revoked, mut joined) = (Vec::new(), LeanMap::new(), LeanMap::new());
+    let mut owners = LeanMap::new();
     for (at, op) in (0..).zip(index.ops) {
         match (&op.kind, op.returned) {
             (OpKind::Revoke(revoke), _) => {

@@ -7,17 +7,17 @@ use super::replication::partitions::Partitions;
 use crate::findings::{Findings, Source};
 use crate::registry::NODE_STATE;
 use crate::verdict::about;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{
     Acknowledged, BecameFollower, BecameLeader, IsrCommitted, IsrProposed, TransactionChanged,
 };
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, ProducerId, TopicIdPartition, TransactionState};
-use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Claims {
-    leaders: BTreeMap<(TopicIdPartition, NodeId), Leader>,
+    leaders: LeanMap<(TopicIdPartition, NodeId), Leader>,
     /// The lowest marker that each epoch of a coordinator has had written since its decision.
-    markers: BTreeMap<(TopicIdPartition, ProducerId, LeaderEpoch), Offset>,
+    markers: LeanMap<(TopicIdPartition, ProducerId, LeaderEpoch), Offset>,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -39,11 +39,11 @@ use crate::steps::replication::quorum::Quorum;
 use crate::steps::stability::{self, PendingOffsets};
 use crate::steps::timeouts::Timeouts;
 use crate::verdict::CheckResult;
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanCollect, LeanMap, LeanSet, LeanSort};
 use broker_types::{
     CoordinatorKind, ErrorCode, NodeId, Observation, Offset, ProducerEpoch, ProducerId, TopicIdPartition,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Checks every observation as it comes. The rules hold for any implementation of Kafka's protocol.
 #[derive(Clone, Debug)]
@@ -57,7 +57,7 @@ pub struct WhiteBox {
     claims: Claims,
     directories: Directories,
     /// See [`Self::folder_lost`].
-    lost_folders: BTreeSet<(NodeId, String)>,
+    lost_folders: LeanSet<(NodeId, String)>,
     eligible: EligibleLeaders,
     quorum: Quorum,
     deposed: Deposed,
@@ -73,7 +73,7 @@ pub struct WhiteBox {
     fencing: Fencing,
     retries: Vec<LedgerEntry>,
     /// Until when the threads of each node were delayed, and how far it could lag then.
-    lags: BTreeMap<NodeId, (SimTime, std::time::Duration)>,
+    lags: LeanMap<NodeId, (SimTime, std::time::Duration)>,
     /// The time of the latest observation.
     latest: SimTime,
 }
@@ -92,7 +92,7 @@ impl WhiteBox {
             proposals: Proposals::default(),
             claims: Claims::default(),
             directories: Directories::default(),
-            lost_folders: BTreeSet::new(),
+            lost_folders: LeanSet::new(),
             eligible: EligibleLeaders::default(),
             quorum: Quorum::default(),
             deposed: Deposed::default(),
@@ -107,7 +107,7 @@ impl WhiteBox {
             coordinator_losses: CoordinatorLosses::default(),
             fencing: Fencing::default(),
             retries: Vec::new(),
-            lags: BTreeMap::new(),
+            lags: LeanMap::new(),
             latest: SimTime::default(),
         }
     }

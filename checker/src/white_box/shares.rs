@@ -15,10 +15,9 @@ use crate::steps::shares::tenure::{self, Tenure};
 use crate::steps::shares::{records, stored};
 use crate::steps::stability::last_stable_between;
 use crate::{Call, ShareCall, ShareDuty, SharedPart, SimTime};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{Acknowledgement, CoordinatorFact, ShareEvent, ShareKey, StoredShare, Unlock};
 use broker_types::{CoordinatorKind, ErrorCode, GroupId, MemberId, NodeId, Observation, Offset, TopicId};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// No connection is closed for being idle this long, in nanoseconds.
 const BRIEF_PAUSE: u64 = 500_000_000;
@@ -28,17 +27,17 @@ const STARVING: u64 = 5_000_000_000;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shares {
-    tenures: BTreeMap<(NodeId, ShareKey), Tenure>,
-    consumed: BTreeMap<ShareKey, Consumption>,
+    tenures: LeanMap<(NodeId, ShareKey), Tenure>,
+    consumed: LeanMap<ShareKey, Consumption>,
     /// Every state that a coordinator has written.
-    stored: BTreeMap<ShareKey, Vec<StoredWrite>>,
+    stored: LeanMap<ShareKey, Vec<StoredWrite>>,
     /// The last call of each open session, and the epoch of the next.
-    sessions: BTreeMap<(NodeId, GroupId, MemberId), (Call, i32)>,
+    sessions: LeanMap<(NodeId, GroupId, MemberId), (Call, i32)>,
     /// The number of partitions of a topic when a group began to read it. It must read later ones from their beginning.
-    sizes: BTreeMap<(GroupId, TopicId), usize>,
+    sizes: LeanMap<(GroupId, TopicId), usize>,
     /// An administrator may have moved the offsets of these groups.
-    pub(super) reset: BTreeSet<GroupId>,
-    duties: BTreeMap<GroupId, ShareDuty>,
+    pub(super) reset: LeanSet<GroupId>,
+    duties: LeanMap<GroupId, ShareDuty>,
     /// The cases of `share-skipped`.
     ends: Vec<(ShareKey, Option<Vec<String>>)>,
 }
@@ -301,7 +300,7 @@ impl WhiteBox {
     pub(super) fn check_lag(&mut self, call: Call, key: &ShareKey, start: Offset, lag: i64) {
         let Some((states, set)) = self.shares.stored.get(key).zip(self.partitions.find(key.partition)) else { return };
         let ends = set.lineage.replicas.iter().filter_map(|replica| replica.past.bounds.since(call.sent)).flatten();
-        let ends: BTreeSet<_> = ends.map(|bounds| bounds.high_watermark.0).lean_collect();
+        let ends: LeanSet<_> = ends.map(|bounds| bounds.high_watermark.0).collect();
         let fits = |state: &StoredShare| {
             state.start == Some(start)
                 && ends.contains(

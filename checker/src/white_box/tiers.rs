@@ -11,20 +11,20 @@ use crate::steps::removal::{Log, RemovalRules, StoredBatch, StoredSegment, reten
 use crate::steps::tiers::backlog;
 use crate::steps::tiers::copies::{self, StoredCopy};
 use crate::verdict::about;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::RemoteState::{CopyFinished, CopyStarted, DeleteFinished, DeleteStarted};
 use broker_types::observation::{Decided, LogLoaded, LogStart, Offloaded, RemoteSegmentChanged};
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The nodes that cannot read the cluster's store: since when, and the logs that have lost segments since then.
-pub(super) type WithoutStore = BTreeMap<NodeId, (SimTime, BTreeSet<TopicIdPartition>)>;
+pub(super) type WithoutStore = LeanMap<NodeId, (SimTime, LeanSet<TopicIdPartition>)>;
 
 impl WhiteBox {
     /// These nodes, and no others, cannot read the cluster's store now.
     pub fn store_unreadable(&mut self, at: SimTime, nodes: &[NodeId]) {
         self.without_store.retain(|node, _| nodes.contains(node));
         for node in nodes {
-            self.without_store.entry(*node).or_insert((at, BTreeSet::new()));
+            self.without_store.entry(*node).or_insert((at, LeanSet::new()));
         }
     }
 

@@ -1,7 +1,7 @@
 //! The changes that a report can advise.
 
+use broker_types::lean::LeanSet;
 use checker::{Context, LossKind, PartitionRules, Reason};
-use std::collections::BTreeSet;
 
 macro_rules! cures {
     ($($cure:ident $text:literal;)*) => {
@@ -58,7 +58,7 @@ impl Cure {
     pub(crate) fn of_reason(reason: Reason, rules: &PartitionRules, context: &Context) -> Vec<Cure> {
         let has_lost = |kind| context.losses.iter().any(|loss| loss.kind == kind);
         let sync_helps = !rules.flush_before_ack && has_lost(LossKind::PowerLoss) && !has_lost(LossKind::DiskWipe);
-        let damaged: BTreeSet<_> = context.losses.iter().map(|loss| loss.node).collect();
+        let damaged: LeanSet<_> = context.losses.iter().map(|loss| loss.node).collect();
         let replicas = rules.replication_factor;
         let has_spare = rules.min_isr < replicas && damaged.len() < replicas as usize;
 

@@ -1,10 +1,10 @@
 //! The accounts of many runs: the median and the worst of each kind.
 
 use super::{Account, Kind};
+use broker_types::lean::LeanMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
 /// What a campaign keeps of an account: each measured total, with the text of its worst entry.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -37,7 +37,7 @@ pub struct Sample {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Spread {
     /// The number of runs for each amount.
-    pub(crate) runs: BTreeMap<u64, u64>,
+    pub(crate) runs: LeanMap<u64, u64>,
     /// The first of the worst runs, and what it says.
     pub(crate) sample: Sample,
     pub(crate) text: String,
@@ -68,7 +68,7 @@ impl Spread {
 /// The order in which runs are added does not matter.
 #[derive(Clone, Debug, Default)]
 pub struct Accounts {
-    pub(crate) kinds: BTreeMap<Kind, Spread>,
+    pub(crate) kinds: LeanMap<Kind, Spread>,
     /// The files of [`Accounts::worst_run`].
     pub folder: Option<String>,
 }

@@ -7,11 +7,11 @@ use super::{Account, BrokerState, Cause, Cure, Entry, Facts, Kind, NOTABLE};
 use crate::fault::{is_cut, merged, phrase};
 use crate::text::{counted, list, seconds, short_time};
 use crate::{FaultLine, Timeline, outages};
+use broker_types::lean::LeanMap;
 use broker_types::observation::PartitionChanged;
 use broker_types::{NodeId, Observation, TopicIdPartition, TopicName};
 use checker::{Acks, Conditions, OpKind};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long after a short fault its effect can begin.
@@ -29,7 +29,7 @@ struct Cluster<'a> {
     facts: &'a Facts,
     faults: Vec<FaultLine>,
     end: Duration,
-    partitions: BTreeMap<TopicIdPartition, States<'a>>,
+    partitions: LeanMap<TopicIdPartition, States<'a>>,
     /// When a node stood still, or had no process. A broker's new process counts when it is unfenced.
     down: Vec<(NodeId, Span)>,
 }
@@ -111,7 +111,7 @@ impl<'a> Cluster<'a> {
     fn new(timeline: &'a Timeline, facts: &'a Facts) -> Self {
         let last_op = timeline.history.ops.last().map(|op| Duration::from_nanos(op.returned.unwrap_or(op.invoked).0));
         let end = last_op.max(facts.observed.last().map(|one| one.at)).unwrap_or_default();
-        let mut partitions: BTreeMap<TopicIdPartition, States<'a>> = BTreeMap::new();
+        let mut partitions: LeanMap<TopicIdPartition, States<'a>> = LeanMap::new();
         let close =
             |states: &mut States<'_>, at| states.last_mut().into_iter().for_each(|(span, _)| span.1 = span.1.min(at));
         for one in &facts.observed {
@@ -350,7 +350,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn brokers_at(&self, at: Duration) -> Vec<BrokerState> {
-        let (mut counts, instant) = (BTreeMap::<NodeId, [u64; 2]>::new(), (at, at + Duration::from_nanos(1)));
+        let (mut counts, instant) = (LeanMap::<NodeId, [u64; 2]>::new(), (at, at + Duration::from_nanos(1)));
         for (id, states) in self.partitions.iter().filter(|(id, _)| self.timeline.is_user_topic(**id)) {
             let Some((_, state)) = self.states_during(*id, instant).next() else { continue };
             let works =

@@ -5,9 +5,9 @@ use super::spans::{self, Advances, Span, length, of_op, overlap, shown_length};
 use super::{Account, Cure, Entry, Facts, Kind};
 use crate::Timeline;
 use crate::text::short_time;
+use broker_types::lean::LeanMap;
 use broker_types::{Offset, TopicIdPartition};
 use checker::{Isolation, Op, OpKind, Outcome, SessionId};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Coordinators look for old transactions every ten seconds, so a lower timeout need not shorten a shorter wait.
@@ -19,16 +19,16 @@ type Place = (TopicIdPartition, Offset);
 #[derive(Default)]
 struct Seen<'a> {
     /// From the first to the last poll with which a group, or other readers, stood at a place.
-    waits: BTreeMap<(Place, Option<&'a str>), Span>,
-    stable: BTreeMap<TopicIdPartition, Advances>,
+    waits: LeanMap<(Place, Option<&'a str>), Span>,
+    stable: LeanMap<TopicIdPartition, Advances>,
     /// The requests that ended the transactions of each session.
-    ends: BTreeMap<SessionId, Vec<&'a Op>>,
-    ids: BTreeMap<SessionId, &'a str>,
+    ends: LeanMap<SessionId, Vec<&'a Op>>,
+    ids: LeanMap<SessionId, &'a str>,
 }
 
 impl<'a> Seen<'a> {
     fn of(timeline: &'a Timeline) -> Self {
-        let (mut seen, mut groups) = (Seen::default(), BTreeMap::new());
+        let (mut seen, mut groups) = (Seen::default(), LeanMap::new());
         for op in &timeline.history.ops {
             match &op.kind {
                 OpKind::Assign(assign) => _ = groups.insert(op.session, assign.group.as_str()),
@@ -69,12 +69,12 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sen
         return;
     }
     let seen = Seen::of(timeline);
-    let mut writers = BTreeMap::new();
+    let mut writers = LeanMap::new();
     for (op, send) in sends.values().flatten().filter(|(op, _)| seen.ids.contains_key(&op.session)) {
         writers.extend(send.offset.map(|offset| ((send.partition, offset), *op)));
     }
 
-    let (mut longest, mut ends) = (BTreeMap::new(), BTreeMap::new());
+    let (mut longest, mut ends) = (LeanMap::new(), LeanMap::new());
     for (&(place, group), polled) in &seen.waits {
         let send = writers.get(&place).copied().filter(|send| of_op(send).0 <= polled.1);
         let end = *ends.entry(place.0.topic).or_insert_with(|| facts.end_of(timeline, place.0.topic));

@@ -5,9 +5,9 @@ use super::spans::of_op;
 use super::{Cause, Entry, Facts, Kind};
 use crate::Timeline;
 use crate::text::{counted, long_time};
+use broker_types::lean::LeanMap;
 use broker_types::{NodeId, Observation, Offset};
 use checker::Reason;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// By how much the faults had set a node's clock ahead.
@@ -35,8 +35,8 @@ pub(super) fn entries(timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) -> 
     }
 
     // By topic, and by node and error: the ages of the records.
-    let mut early = BTreeMap::<_, BTreeMap<_, Vec<Duration>>>::new();
-    let (mut leaders, mut starts) = (BTreeMap::new(), BTreeMap::new());
+    let mut early = LeanMap::<_, LeanMap<_, Vec<Duration>>>::new();
+    let (mut leaders, mut starts) = (LeanMap::new(), LeanMap::new());
     for one in &facts.observed {
         match &one.fact {
             Observation::PartitionChanged(fact) => _ = leaders.insert(fact.partition, fact.leader),
@@ -62,7 +62,7 @@ pub(super) fn entries(timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) -> 
     early.iter().map(|(topic, clocks)| entry(timeline, &timeline.topic_name(*topic), clocks)).collect()
 }
 
-fn entry(timeline: &Timeline, topic: &str, clocks: &BTreeMap<(NodeId, Duration), Vec<Duration>>) -> Entry {
+fn entry(timeline: &Timeline, topic: &str, clocks: &LeanMap<(NodeId, Duration), Vec<Duration>>) -> Entry {
     let causes = clocks.iter().map(|((node, lead), ages)| {
         let sentence =
             format!("The clock of their leader {} was {} ahead.", timeline.node_name(*node), long_time(*lead));

@@ -3,9 +3,8 @@
 use super::{Cure, Entry, Facts, Kind};
 use crate::Timeline;
 use crate::text::{list, number, seconds};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use checker::{OpKind, SimTime};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// An error counts if it came this often, and for this long. Less is part of any change of leaders.
@@ -14,7 +13,7 @@ const LONG: Duration = Duration::from_secs(3);
 
 /// For each error: how often it came, and when first and last.
 #[derive(Clone, Debug, Default)]
-pub struct Refusals(BTreeMap<String, (u64, SimTime, SimTime)>);
+pub struct Refusals(LeanMap<String, (u64, SimTime, SimTime)>);
 
 impl Refusals {
     pub fn add(&mut self, error: &str, at: SimTime) {

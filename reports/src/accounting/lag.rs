@@ -8,11 +8,10 @@ use super::spans::Advances;
 use super::{Account, Entry, Facts, Kind};
 use crate::Timeline;
 use crate::text::{counted, seconds, short_time};
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::{Offset, TopicId};
 use checker::{OpKind, Outcome, ValueId};
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A group keeps up while no record waits longer than this. Most clients commit every five seconds.
@@ -22,7 +21,7 @@ pub(super) const LATE: Duration = Duration::from_secs(7);
 pub(super) struct Progress {
     /// When it began to read. Earlier records do not count, because each group needs a few seconds to form.
     pub(super) since: u64,
-    pub(super) partitions: BTreeMap<i32, Advances>,
+    pub(super) partitions: LeanMap<i32, Advances>,
 }
 
 pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) {
@@ -78,9 +77,9 @@ fn peak(waits: &[(u64, u64)]) -> (u64, u64) {
     (most as u64, when)
 }
 
-fn consumer_groups(timeline: &Timeline) -> BTreeMap<(&str, TopicId), Progress> {
-    let (mut all, mut commits, mut open) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
-    let start = |since| Progress { since, partitions: BTreeMap::new() };
+fn consumer_groups(timeline: &Timeline) -> LeanMap<(&str, TopicId), Progress> {
+    let (mut all, mut commits, mut open) = (LeanMap::new(), Vec::new(), LeanMap::new());
+    let start = |since| Progress { since, partitions: LeanMap::new() };
     for op in timeline.history.ops.iter().filter(|op| op.outcome == Outcome::Ok) {
         let at = op.returned.unwrap_or(op.invoked).0;
         match &op.kind {
@@ -111,8 +110,8 @@ fn consumer_groups(timeline: &Timeline) -> BTreeMap<(&str, TopicId), Progress> {
 }
 
 /// Where each record was last read. With `acks=0`, a send has no offset.
-fn read_offsets(timeline: &Timeline) -> BTreeMap<ValueId, Offset> {
+fn read_offsets(timeline: &Timeline) -> LeanMap<ValueId, Offset> {
     let polls =
         timeline.history.ops.iter().filter_map(|op| if let OpKind::Poll(poll) = &op.kind { Some(poll) } else { None });
-    polls.flat_map(|poll| &poll.records).filter_map(|read| Some((read.value?, read.offset))).lean_collect()
+    polls.flat_map(|poll| &poll.records).filter_map(|read| Some((read.value?, read.offset))).collect()
 }

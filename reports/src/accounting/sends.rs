@@ -4,15 +4,14 @@ use super::spans::{self, of_op};
 use super::{Cause, Cure, Entry, Kind};
 use crate::Timeline;
 use crate::text::counted;
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{ErrorCode, TopicId};
 use checker::{Op, OpKind, Outcome, Send};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) type Sent<'a> = (&'a Op, &'a Send);
 /// The sends of the user's clients to each topic, in the order of the history.
-pub(super) type Sends<'a> = BTreeMap<TopicId, Vec<Sent<'a>>>;
+pub(super) type Sends<'a> = LeanMap<TopicId, Vec<Sent<'a>>>;
 
 pub(super) fn by_topic(timeline: &Timeline) -> Sends<'_> {
     let (mut all, own) = (Sends::new(), timeline.runners_sessions());
@@ -30,7 +29,7 @@ pub(super) fn by_topic(timeline: &Timeline) -> Sends<'_> {
 pub(super) fn is_full_buffer(timeline: &Timeline) -> impl Fn(&Op) -> bool {
     // The records of a transaction that is given up get the same error. On the wire, each error is a broker's.
     let begins = timeline.history.ops.iter().filter(|op| matches!(op.kind, OpKind::Begin));
-    let transactional: BTreeSet<_> = begins.map(|op| op.session).lean_collect();
+    let transactional: LeanSet<_> = begins.map(|op| op.session).collect();
     move |op| {
         let OpKind::Send(send) = &op.kind else { return false };
         let is_refused = send.error.as_deref() == Some(ErrorCode::OperationNotAttempted.name());
@@ -44,7 +43,7 @@ pub(super) fn entries(timeline: &Timeline, sends: &Sends<'_>) -> Vec<Entry> {
         return Vec::new();
     }
 
-    let (mut all, is_full_buffer) = (BTreeMap::<_, Vec<Sent<'_>>>::new(), is_full_buffer(timeline));
+    let (mut all, is_full_buffer) = (LeanMap::<_, Vec<Sent<'_>>>::new(), is_full_buffer(timeline));
     for &(op, send) in sends.values().flatten() {
         let kind = match op.outcome {
             Outcome::Ok => continue,
@@ -68,13 +67,13 @@ fn entry(kind: Kind, topic: &str, same: &[Sent<'_>]) -> Entry {
         Kind::FailedSends => format!("{sends} to {topic} failed ({times})."),
         _ => format!("{sends} to {topic} {have} an unknown outcome ({times})."),
     };
-    let partitions: BTreeSet<_> = same.iter().map(|(_, send)| send.partition).lean_collect();
+    let partitions: LeanSet<_> = same.iter().map(|(_, send)| send.partition).collect();
     let entry = Entry { partitions: partitions.len() as u64, ..Entry::new(kind, Some(topic), count, sentence) };
     if kind == Kind::NeverSent {
         return entry.caused_by("Unanswered records had filled buffer.memory.", None);
     }
 
-    let mut errors = BTreeMap::<_, u64>::new();
+    let mut errors = LeanMap::<_, u64>::new();
     same.iter().for_each(|(_, send)| *errors.entry(send.error.as_deref()).or_default() += 1);
     let mut causes: Vec<_> = errors.into_iter().map(|(error, count)| cause(error, count)).collect();
     causes.lean_sort_by_key(|cause| Reverse(cause.amount));

@@ -6,10 +6,10 @@ use super::spans::Advances;
 use crate::Timeline;
 use crate::account::{Cause, Cure, Entry, Kind};
 use crate::text::counted;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{Acknowledgement, ShareChanged, ShareEvent, Unlock};
 use broker_types::{GroupId, Offset, TopicId, TopicIdPartition};
 use rangemap::{RangeMap, RangeSet};
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ const RELOADED: Why = ("A leader loaded the stored state, which did not have the
 
 /// The deliveries to share groups, as the leaders of partitions report them.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Deliveries(BTreeMap<(GroupId, TopicId), BTreeMap<i32, Delivered>>);
+pub struct Deliveries(LeanMap<(GroupId, TopicId), LeanMap<i32, Delivered>>);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Delivered {
@@ -112,7 +112,7 @@ impl Deliveries {
         let mut entries = Vec::new();
         for ((group, topic), partitions) in &self.0 {
             let topic = timeline.topic_name(*topic);
-            let (mut again, mut given_up) = (BTreeMap::<Why, u64>::new(), 0);
+            let (mut again, mut given_up) = (LeanMap::<Why, u64>::new(), 0);
             for one in partitions.values() {
                 one.again.iter().for_each(|(offsets, why)| *again.entry(*why).or_default() += one.records_in(offsets));
                 given_up += one.given_up.iter().map(|offsets| one.records_in(offsets)).sum::<u64>();

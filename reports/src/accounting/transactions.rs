@@ -1,12 +1,12 @@
 //! The transactions whose producers never learned the outcome.
 
+use broker_types::lean::{LeanMap, LeanSet};
 use checker::{History, Isolation, OpKind, Outcome};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// How many of them the final reads show as committed, and as aborted.
 #[must_use]
 pub fn ended_without_answer(history: &History) -> (u64, u64) {
-    let (mut open, mut unclear) = (BTreeMap::new(), Vec::new());
+    let (mut open, mut unclear) = (LeanMap::new(), Vec::new());
     for op in &history.ops {
         match &op.kind {
             OpKind::Begin => unclear.extend(open.insert(op.session, Vec::new())),
@@ -15,13 +15,13 @@ pub fn ended_without_answer(history: &History) -> (u64, u64) {
             _ => {}
         }
     }
-    let mut numbers = BTreeMap::new();
+    let mut numbers = LeanMap::new();
     for (number, values) in unclear.into_iter().chain(open.into_values()).enumerate() {
         numbers.extend(values.into_iter().map(|value| (value, number)));
     }
 
     // An aborted record is below the last stable offset, but only `read_uncommitted` returns it.
-    let (mut committed, mut decided) = (BTreeSet::new(), BTreeSet::new());
+    let (mut committed, mut decided) = (LeanSet::new(), LeanSet::new());
     for op in history.ops.iter().take_while(|_| !numbers.is_empty()) {
         if let OpKind::Poll(poll) = &op.kind
             && poll.is_final

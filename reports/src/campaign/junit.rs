@@ -3,7 +3,7 @@
 use super::{CampaignReport, FailureReport, Guarantee};
 use crate::allowed::{Allowance, rule};
 use crate::text::{columns, counted, number};
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 use std::fmt::Write;
 
 /// One guarantee of a scenario, as a test case.
@@ -18,7 +18,7 @@ struct Case<'a> {
 /// explains a failure fails.
 #[must_use]
 pub fn junit(report: &CampaignReport) -> String {
-    let mut suites: BTreeMap<&str, Vec<Case<'_>>> = BTreeMap::new();
+    let mut suites: LeanMap<&str, Vec<Case<'_>>> = LeanMap::new();
     for ((scenario, check), guarantee) in &report.guarantees {
         let failure = report.failures.iter().find(|failure| (&failure.scenario, &failure.check) == (scenario, check));
         suites.entry(scenario).or_default().push(Case { check, guarantee: *guarantee, failure });

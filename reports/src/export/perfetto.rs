@@ -5,11 +5,10 @@
 
 use crate::fault::phrase;
 use crate::{RunReport, Timeline};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{BecameLeader, HighWatermark, ReplicaRole};
 use broker_types::{NodeId, Observation, TopicIdPartition};
 use checker::{OpKind, Outcome};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Faster requests are only part of the counters.
@@ -45,9 +44,9 @@ fn faults(trace: &mut Trace, timeline: &Timeline, end: Duration) {
 }
 
 fn nodes(trace: &mut Trace, timeline: &Timeline, end: Duration) {
-    let tracks: BTreeMap<NodeId, u64> =
-        timeline.nodes.iter().map(|(node, name)| (*node, trace.track(name, None, false))).lean_collect();
-    let mut started: BTreeMap<NodeId, Duration> = BTreeMap::new();
+    let tracks: LeanMap<NodeId, u64> =
+        timeline.nodes.iter().map(|(node, name)| (*node, trace.track(name, None, false))).collect();
+    let mut started: LeanMap<NodeId, Duration> = LeanMap::new();
     let mut runs = Vec::new();
     for change in &timeline.processes {
         if change.is_running {
@@ -63,7 +62,7 @@ fn nodes(trace: &mut Trace, timeline: &Timeline, end: Duration) {
         }
     }
     // Who leads each partition, since when, and in which epoch.
-    let mut leaders: BTreeMap<TopicIdPartition, (NodeId, Duration, String)> = BTreeMap::new();
+    let mut leaders: LeanMap<TopicIdPartition, (NodeId, Duration, String)> = LeanMap::new();
     let mut led = Vec::new();
     for one in &timeline.observed {
         if let Observation::BecameLeader(BecameLeader { partition, leader_epoch, .. }) = &one.fact {
@@ -73,7 +72,7 @@ fn nodes(trace: &mut Trace, timeline: &Timeline, end: Duration) {
         }
     }
     led.extend(leaders.into_iter().map(|(partition, leader)| (partition, leader, end)));
-    let mut below: BTreeMap<(NodeId, TopicIdPartition), u64> = BTreeMap::new();
+    let mut below: LeanMap<(NodeId, TopicIdPartition), u64> = LeanMap::new();
     for (partition, (node, from, name), to) in led {
         let parent = tracks.get(&node).copied();
         let track = *below
@@ -85,7 +84,7 @@ fn nodes(trace: &mut Trace, timeline: &Timeline, end: Duration) {
 
 /// The log end and the high watermark of each leader.
 fn logs(trace: &mut Trace, timeline: &Timeline) {
-    let mut counters: BTreeMap<TopicIdPartition, [u64; 2]> = BTreeMap::new();
+    let mut counters: LeanMap<TopicIdPartition, [u64; 2]> = LeanMap::new();
     for one in &timeline.observed {
         let Observation::HighWatermark(HighWatermark { partition, high_watermark, log_end, role, .. }) = &one.fact
         else {

@@ -5,7 +5,7 @@
 
 use crate::Timeline;
 use crate::text::moment;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::observation::{Appended, PartitionChanged, ReplicaRole};
 use broker_types::{LeaderEpoch, Observation, Offset, TopicIdPartition};
 use checker::{OpKind, Outcome};
@@ -21,10 +21,10 @@ type Clock = BTreeMap<String, u64>;
 /// Renders the events between two moments. ShiViz becomes slow with more than a few hundred.
 #[must_use]
 pub fn shiviz(timeline: &Timeline, from: Duration, to: Duration) -> String {
-    let mut hosts: BTreeMap<String, Clock> = BTreeMap::new();
+    let mut hosts: LeanMap<String, Clock> = LeanMap::new();
     // The clock at which each record was written and each leader was chosen. Hosts that receive these merge it into their own.
-    let mut records: BTreeMap<(TopicIdPartition, Offset), Clock> = BTreeMap::new();
-    let mut decisions: BTreeMap<(TopicIdPartition, LeaderEpoch), Clock> = BTreeMap::new();
+    let mut records: LeanMap<(TopicIdPartition, Offset), Clock> = LeanMap::new();
+    let mut decisions: LeanMap<(TopicIdPartition, LeaderEpoch), Clock> = LeanMap::new();
     let mut text = format!("{EXPRESSION}\n\n");
     for event in events(timeline).into_iter().filter(|event| event.at >= from && event.at <= to) {
         let learned = match &event.cause {

@@ -6,12 +6,11 @@ use super::tape::Tape;
 use crate::fault::{hosts, is_cut};
 use crate::timeline::What;
 use crate::{Observed, ProcessChange, Timeline};
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::{NodeId, Observation, TopicId, Uuid};
 use checker::{Op, SessionId};
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The process of a node started or ended.
@@ -28,9 +27,8 @@ pub(super) fn data(
     shown: &Shown<'_>,
     lost: &[LostRecord],
 ) -> std::io::Result<(Value, Vec<u8>)> {
-    let nodes: BTreeMap<NodeId, usize> =
-        timeline.nodes.keys().enumerate().map(|(index, node)| (*node, index)).lean_collect();
-    let sessions: BTreeMap<SessionId, usize> = BTreeMap::new();
+    let nodes: LeanMap<NodeId, usize> = timeline.nodes.keys().enumerate().map(|(index, node)| (*node, index)).collect();
+    let sessions: LeanMap<SessionId, usize> = LeanMap::new();
     let mut actors = Actors { nodes, sessions };
     let tape = tape(timeline, shown, &mut actors);
     let topics: Vec<Value> = tape.topics().iter().map(|id| json!(topic_name(timeline, Uuid(*id)))).collect();
@@ -114,8 +112,8 @@ pub(crate) fn observers(timeline: &Timeline) -> Vec<(u64, Vec<String>)> {
 
 /// The indexes of nodes and clients in the columns: nodes first, then clients.
 struct Actors {
-    nodes: BTreeMap<NodeId, usize>,
-    sessions: BTreeMap<SessionId, usize>,
+    nodes: LeanMap<NodeId, usize>,
+    sessions: LeanMap<SessionId, usize>,
 }
 
 /// One row of the columns.
@@ -141,7 +139,7 @@ fn tape(timeline: &Timeline, shown: &Shown<'_>, actors: &mut Actors) -> Tape {
     let nodes = shown.observed.iter().map(|one| (one.at, Event::Node(one)));
     let mut events: Vec<(Duration, Event<'_>)> = processes.chain(clients).chain(nodes).collect();
     events.lean_sort_by_key(|(at, _)| *at);
-    let (mut tape, mut keys) = (Tape::default(), BTreeMap::new());
+    let (mut tape, mut keys) = (Tape::default(), LeanMap::new());
     for (at, event) in events {
         let node = match &event {
             Event::Process(change) => Some(change.node),

@@ -1,12 +1,11 @@
 //! Finds acknowledged records that are gone at the end of a run, for the drawings. The verdict comes from the checks.
 
 use crate::Timeline;
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::observation::{Appended, BecameLeader, ReplicaRole};
 use broker_types::{LeaderEpoch, Observation, Offset, TopicIdPartition};
 use checker::{Isolation, OpKind, Outcome, SimTime, ValueId};
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// An acknowledged record that the final reads of its partition did not find.
@@ -50,28 +49,27 @@ pub(super) fn lost_records(timeline: &Timeline) -> Vec<LostRecord> {
 struct Found {
     /// Where they began. Retention may have removed earlier records.
     start: Offset,
-    values: BTreeSet<(Offset, ValueId)>,
+    values: LeanSet<(Offset, ValueId)>,
 }
 
 /// The final reads of all partitions whose records are never removed by compaction.
-fn finally_read(timeline: &Timeline) -> BTreeMap<TopicIdPartition, Found> {
-    let cleaned: BTreeSet<TopicIdPartition> = timeline
+fn finally_read(timeline: &Timeline) -> LeanMap<TopicIdPartition, Found> {
+    let cleaned: LeanSet<TopicIdPartition> = timeline
         .observed
         .iter()
         .filter_map(|one| match &one.fact {
             Observation::Cleaned(fact) => Some(fact.partition),
             _ => None,
         })
-        .lean_collect();
-    let mut found: BTreeMap<TopicIdPartition, Found> = BTreeMap::new();
+        .collect();
+    let mut found: LeanMap<TopicIdPartition, Found> = LeanMap::new();
     for op in &timeline.history.ops {
         let OpKind::Poll(poll) = &op.kind else { continue };
         // With read_committed, the records of aborted transactions are missing.
         if !poll.is_final || poll.isolation == Isolation::ReadCommitted || cleaned.contains(&poll.partition) {
             continue;
         }
-        let all =
-            found.entry(poll.partition).or_insert_with(|| Found { start: poll.position, values: BTreeSet::new() });
+        let all = found.entry(poll.partition).or_insert_with(|| Found { start: poll.position, values: LeanSet::new() });
         all.start = all.start.min(poll.position);
         all.values.extend(poll.records.iter().filter_map(|read| Some((read.offset, read.value?))));
     }
@@ -80,7 +78,7 @@ fn finally_read(timeline: &Timeline) -> BTreeMap<TopicIdPartition, Found> {
 
 /// Finds the epochs in which leaders wrote these records, and when the next leader was without them.
 fn follow(lost: &mut [LostRecord], timeline: &Timeline) {
-    let mut places: BTreeMap<(TopicIdPartition, Offset), Vec<usize>> = BTreeMap::new();
+    let mut places: LeanMap<(TopicIdPartition, Offset), Vec<usize>> = LeanMap::new();
     for (index, record) in lost.iter().enumerate() {
         places.entry((record.partition, record.offset)).or_default().push(index);
     }

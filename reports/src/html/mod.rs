@@ -24,6 +24,7 @@ pub(crate) use account::table;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use broker_types::TopicIdPartition;
+use broker_types::lean::LeanMap;
 pub(crate) use data::{faults, observers};
 use escape::json_in_script;
 pub(crate) use escape::{embedded, fill};
@@ -31,7 +32,6 @@ use lost::LostRecord;
 use maud::{Markup, html};
 use serde_json::json;
 use shown::Shown;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 const TEMPLATE: &str = include_str!("assets/page.html");
@@ -123,7 +123,7 @@ fn focus(report: &RunReport, lost: &[LostRecord]) -> Option<TopicIdPartition> {
     if let Some(record) = lost.first() {
         return Some(record.partition);
     }
-    let mut changes: BTreeMap<TopicIdPartition, usize> = BTreeMap::new();
+    let mut changes: LeanMap<TopicIdPartition, usize> = LeanMap::new();
     for partition in timeline.observed.iter().filter_map(|one| one.fact.partition()) {
         changes.entry(partition).or_default();
     }

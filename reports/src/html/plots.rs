@@ -1,10 +1,10 @@
 //! What clients got over time. The values come from the whole history, also if the page leaves out events.
 
 use crate::Timeline;
+use broker_types::lean::LeanMap;
 use broker_types::{GroupId, Observation, TopicIdPartition};
 use checker::{OpKind, Outcome};
 use serde::Serialize;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The most time slots of a plot.
@@ -53,10 +53,10 @@ pub(super) fn plots(timeline: &Timeline, end: Duration) -> (Duration, Vec<Plot>)
 }
 
 /// The lag of each group at the end of each slot, in the partitions that it has been assigned or has committed.
-fn lags(timeline: &Timeline, step: Duration, slots: usize) -> BTreeMap<&GroupId, Vec<Option<f64>>> {
-    let mut committed: BTreeMap<&GroupId, BTreeMap<TopicIdPartition, i64>> = BTreeMap::new();
-    let (mut starts, mut ends) = (BTreeMap::new(), BTreeMap::new());
-    let mut lags: BTreeMap<&GroupId, Vec<Option<f64>>> = BTreeMap::new();
+fn lags(timeline: &Timeline, step: Duration, slots: usize) -> LeanMap<&GroupId, Vec<Option<f64>>> {
+    let mut committed: LeanMap<&GroupId, LeanMap<TopicIdPartition, i64>> = LeanMap::new();
+    let (mut starts, mut ends) = (LeanMap::new(), LeanMap::new());
+    let mut lags: LeanMap<&GroupId, Vec<Option<f64>>> = LeanMap::new();
     let mut observed = timeline.observed.iter().peekable();
     for slot in 0..slots {
         while let Some(one) = observed.next_if(|one| one.at < step * (slot as u32 + 1)) {

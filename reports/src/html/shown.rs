@@ -2,10 +2,9 @@
 
 use crate::{Observations, Observed, Timeline};
 use broker_types::TopicIdPartition;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use checker::{Op, OpKind, Outcome, SessionId};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// With these limits, a page has at most 3 MB and is drawn within a second.
@@ -59,7 +58,7 @@ fn operations(mut ops: Vec<&Op>) -> (Vec<&Op>, Duration) {
     let mut slot = Duration::ZERO;
     while ops.len() > OPERATIONS && slot < Duration::from_secs(600) {
         slot = (slot * 2).max(Duration::from_millis(10));
-        let mut later: BTreeMap<(SessionId, TopicIdPartition, bool), u128> = BTreeMap::new();
+        let mut later: LeanMap<(SessionId, TopicIdPartition, bool), u128> = LeanMap::new();
         ops.reverse();
         ops.retain(|op| {
             let Some((partition, is_send)) = routine(op) else { return true };

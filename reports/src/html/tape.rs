@@ -5,10 +5,10 @@
 
 mod cell;
 
+use broker_types::lean::LeanMap;
 use cell::Cell;
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Stands for a missing value, as in Kafka's protocol. Fields for which -1 could be a value are never missing.
@@ -67,14 +67,14 @@ enum Content {
 #[derive(Default)]
 struct Texts {
     list: Vec<String>,
-    index: BTreeMap<String, i64>,
+    index: LeanMap<String, i64>,
 }
 
 /// Each topic id once.
 #[derive(Default)]
 struct Topics {
     list: Vec<u128>,
-    index: BTreeMap<u128, i64>,
+    index: LeanMap<u128, i64>,
 }
 
 impl Texts {

@@ -3,8 +3,8 @@
 use super::tape::Tape;
 use crate::story::Moment;
 use crate::{Flow, Message, MessageKind};
+use broker_types::lean::LeanMap;
 use serde::Serialize;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The least time between two messages of a flow, right at a moment. It grows with the distance.
@@ -42,7 +42,7 @@ pub(super) fn tape(messages: &[Message], moments: &[Moment], limit: usize) -> Ta
 
 /// `thinning` multiplies all gaps.
 fn sample(messages: &[Message], moments: &[Moment], thinning: f64) -> Vec<Message> {
-    let mut last: BTreeMap<(Flow, bool), u64> = BTreeMap::new();
+    let mut last: LeanMap<(Flow, bool), u64> = LeanMap::new();
     let is_kept = |message: &Message| {
         let next = moments.partition_point(|moment| moment.at < message.at_us);
         let near = moments[next.saturating_sub(1)..].iter().take(2);

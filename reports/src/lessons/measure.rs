@@ -4,11 +4,10 @@ use crate::account::Kind;
 use crate::text::{counted, seconds};
 use crate::timeline::finally_read;
 use crate::{RunReport, Timeline};
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{Observation, Offset, TopicIdPartition};
 use checker::{Gap, Op, OpKind, Outcome, SimTime, ValueId};
 use serde::Deserialize;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// What a lesson measures.
@@ -99,13 +98,13 @@ pub(super) fn lost(timeline: &Timeline) -> Vec<&Op> {
 
 fn workers(timeline: &Timeline) -> usize {
     let has_records = |op: &&Op| matches!(&op.kind, OpKind::Poll(poll) if !poll.is_final && !poll.records.is_empty());
-    let readers: BTreeSet<_> = timeline.history.ops.iter().filter(has_records).map(|op| op.session).lean_collect();
+    let readers: LeanSet<_> = timeline.history.ops.iter().filter(has_records).map(|op| op.session).collect();
     let holders = timeline.observed.iter().filter_map(|one| {
         let Observation::ShareChanged(fact) = &one.fact else { return None };
         let broker_types::observation::ShareEvent::Acquired { member, .. } = &*fact.event else { return None };
         Some(member)
     });
-    readers.len() + holders.lean_collect::<BTreeSet<_>>().len()
+    readers.len() + holders.collect::<LeanSet<_>>().len()
 }
 
 fn moved_after(timeline: &Timeline) -> Option<Duration> {
@@ -119,7 +118,7 @@ fn duplicates(timeline: &Timeline) -> usize {
 
 fn truncated(timeline: &Timeline) -> usize {
     // Several replicas remove the same records.
-    let mut records = BTreeSet::new();
+    let mut records = LeanSet::new();
     for one in &timeline.observed {
         if let Observation::Truncated(fact) = &one.fact
             && fact.partition != TopicIdPartition::METADATA
@@ -146,7 +145,7 @@ impl Delivery {
 }
 
 pub(super) fn median_delivery(timeline: &Timeline) -> Option<Delivery> {
-    let mut acked: BTreeMap<(TopicIdPartition, ValueId), SimTime> = BTreeMap::new();
+    let mut acked: LeanMap<(TopicIdPartition, ValueId), SimTime> = LeanMap::new();
     for op in &timeline.history.ops {
         if let (OpKind::Send(send), Outcome::Ok, Some(returned)) = (&op.kind, op.outcome, op.returned) {
             acked.insert((send.partition, send.value), returned);
@@ -170,7 +169,7 @@ pub(super) fn median_delivery(timeline: &Timeline) -> Option<Delivery> {
 /// for each other.
 pub(super) fn no_reads(timeline: &Timeline) -> Option<(Duration, Duration)> {
     let of_groups = timeline.clients.groups.iter().flat_map(|group| &group.partitions);
-    let of_groups: BTreeSet<&str> = of_groups.map(|partition| partition.partition.as_str()).lean_collect();
+    let of_groups: LeanSet<&str> = of_groups.map(|partition| partition.partition.as_str()).collect();
     let reads = timeline.history.ops.iter().filter_map(|op| {
         let OpKind::Poll(poll) = &op.kind else { return None };
         let is_in_group = of_groups.contains(timeline.partition_name(poll.partition).as_str());

@@ -2,6 +2,7 @@ use super::*;
 use broker_types::Uuid;
 use broker_types::observation::{BecameLeader, HighWatermark, LogLoaded, Truncated};
 use checker::{History, Op, OpId, Send, SessionId, SimTime, ValueId};
+use std::collections::BTreeMap;
 
 const PARTITION: TopicIdPartition = TopicIdPartition { topic: Uuid(7), partition: 0 };
 const RECORD: Offset = Offset(5);

@@ -2,9 +2,8 @@
 
 use super::{FEATURES, Feature, Signal, Signals};
 use crate::text::{counted, number};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The most points of the curve.
 const POINTS: usize = 100;
@@ -13,9 +12,9 @@ const POINTS: usize = 100;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Reach {
     /// The number of the first run with each signal, and how many runs had it.
-    signals: BTreeMap<Signal, (u64, u64)>,
+    signals: LeanMap<Signal, (u64, u64)>,
     /// How many runs had any signal of a feature.
-    features: BTreeMap<Feature, u64>,
+    features: LeanMap<Feature, u64>,
     /// The numbers of the runs.
     runs: Vec<u64>,
 }
@@ -34,7 +33,7 @@ pub(super) struct Row {
 impl Reach {
     pub fn add(&mut self, run: u64, signals: &Signals) {
         self.runs.push(run);
-        let mut features = BTreeSet::new();
+        let mut features = LeanSet::new();
         for signal in signals.iter() {
             let (first, runs) = self.signals.entry(signal).or_insert((run, 0));
             (*first, *runs) = (run.min(*first), *runs + 1);

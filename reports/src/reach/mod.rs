@@ -8,8 +8,8 @@ pub use campaign::Reach;
 pub(crate) use page::section;
 
 use crate::guests::ASSERTION;
+use broker_types::lean::LeanSet;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use std::collections::BTreeSet;
 use std::fmt::Write;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -111,7 +111,7 @@ impl Signals {
 
 impl FromIterator<Signal> for Signals {
     fn from_iter<T: IntoIterator<Item = Signal>>(signals: T) -> Self {
-        let mut sorted = BTreeSet::new();
+        let mut sorted = LeanSet::new();
         sorted.extend(signals);
         Signals(sorted.into_iter().collect())
     }

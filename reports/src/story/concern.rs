@@ -2,10 +2,9 @@
 
 use crate::fault::is_operation;
 use crate::{Event, FaultLine, Timeline, What};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_types::{CoordinatorKind, NodeId, Observation, TopicIdPartition};
 use checker::{CheckInfo, Lost, Violation};
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// A story shows this many of the last states of a transactional id.
@@ -24,7 +23,7 @@ pub(crate) struct Concern<'a> {
     pub(crate) partitions: Vec<TopicIdPartition>,
     coordinated: Vec<(CoordinatorKind, &'a str)>,
     /// The nodes that the evidence names, and all that have had a replica of the partitions.
-    nodes: BTreeSet<NodeId>,
+    nodes: LeanSet<NodeId>,
 }
 
 impl<'a> Concern<'a> {
@@ -37,7 +36,7 @@ impl<'a> Concern<'a> {
         let mut partitions: Vec<TopicIdPartition> = match subject {
             Some(partition) => vec![partition],
             None => {
-                let all: BTreeSet<_> = timeline.observed.iter().filter_map(|one| one.fact.partition()).lean_collect();
+                let all: LeanSet<_> = timeline.observed.iter().filter_map(|one| one.fact.partition()).collect();
                 let is_meant = |partition: &TopicIdPartition| {
                     let name = timeline.partition_name(*partition);
                     is_named(&name) && bearer(&name).is_none_or(|bearer| bearer == *partition)
@@ -54,7 +53,7 @@ impl<'a> Concern<'a> {
             }
         }
         let named = timeline.nodes.iter().filter(|(_, name)| is_named(name) || violation.by.as_ref() == Some(name));
-        let mut nodes: BTreeSet<NodeId> = named.map(|(node, _)| *node).lean_collect();
+        let mut nodes: LeanSet<NodeId> = named.map(|(node, _)| *node).collect();
         for one in
             timeline.observed.iter().filter(|one| one.fact.partition().is_some_and(|id| partitions.contains(&id)))
         {

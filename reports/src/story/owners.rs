@@ -3,9 +3,8 @@
 use super::{Importance, Line, rules};
 use crate::Timeline;
 use broker_types::TopicIdPartition;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use checker::{OpKind, SessionId};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 struct Owner {
@@ -17,9 +16,9 @@ struct Owner {
 /// The last owner of each partition in each group, and the lines of all changes.
 #[derive(Default)]
 pub(crate) struct Owners<'a> {
-    owners: BTreeMap<(&'a str, TopicIdPartition), Owner>,
+    owners: LeanMap<(&'a str, TopicIdPartition), Owner>,
     /// By time and by the text around their partitions.
-    lines: BTreeMap<(Duration, String, String), Line>,
+    lines: LeanMap<(Duration, String, String), Line>,
 }
 
 impl<'a> Owners<'a> {

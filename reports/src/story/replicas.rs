@@ -2,20 +2,20 @@
 
 use crate::Timeline;
 use crate::text::list;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{PartitionChanged, Truncated};
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, TopicIdPartition};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The registrations of all partitions over time.
 pub(crate) struct Replicas<'a> {
     timeline: &'a Timeline,
-    registrations: BTreeMap<TopicIdPartition, Vec<(Duration, &'a PartitionChanged)>>,
+    registrations: LeanMap<TopicIdPartition, Vec<(Duration, &'a PartitionChanged)>>,
 }
 
 impl<'a> Replicas<'a> {
     pub(crate) fn of(timeline: &'a Timeline) -> Self {
-        let mut registrations: BTreeMap<_, Vec<(Duration, &PartitionChanged)>> = BTreeMap::new();
+        let mut registrations: LeanMap<_, Vec<(Duration, &PartitionChanged)>> = LeanMap::new();
         for one in &timeline.observed {
             let Observation::PartitionChanged(fact) = &one.fact else { continue };
             let known = registrations.entry(fact.partition).or_default();
@@ -64,7 +64,7 @@ impl<'a> Replicas<'a> {
     /// The leader, the ISR with its minimum, and the log end that each replica last reported.
     pub(crate) fn state(&self, partition: TopicIdPartition, at: Duration) -> Option<String> {
         let (fact, timeline) = (self.until(partition, at).next()?, self.timeline);
-        let mut ends: BTreeMap<NodeId, Offset> = BTreeMap::new();
+        let mut ends: LeanMap<NodeId, Offset> = LeanMap::new();
         let earlier = timeline.observed.iter().take_while(|one| one.at <= at);
         for one in earlier.filter(|one| one.fact.partition() == Some(partition) && fact.replicas.contains(&one.node)) {
             let end = match &one.fact {

@@ -1,7 +1,6 @@
 //! Which copy of a class Java loads: `--patch` comes first, and no other class of Kafka may have different copies.
 
-use broker_types::lean::LeanSort;
-use std::collections::BTreeMap;
+use broker_types::lean::{LeanMap, LeanSort};
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -26,7 +25,7 @@ pub(super) struct Classes {
     /// Of the names and the contents of all files.
     pub(super) hash: Xxh3,
     /// The checksum of each class of Kafka, and the index of the first path that has it.
-    of_kafka: BTreeMap<String, (u32, usize)>,
+    of_kafka: LeanMap<String, (u32, usize)>,
     /// The number of all classes.
     count: usize,
     /// The first class with different copies, in a sentence.

@@ -3,8 +3,8 @@
 use super::harmless::harmless;
 use super::log::{Entry, Level, Thrown};
 use broker_types::NodeId;
+use broker_types::lean::LeanMap;
 use scenarios_runner::cluster::failures::{Explanation, Failure, Kind, Situation};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A run with more different failures cannot pass.
@@ -63,13 +63,13 @@ type Key = (NodeId, Duration, Kind, Option<Thrown>, bool);
 
 #[derive(Default)]
 pub(super) struct Failures {
-    all: BTreeMap<Key, Logged>,
+    all: LeanMap<Key, Logged>,
     /// The warning or error that each node is still printing.
-    open: BTreeMap<NodeId, (Level, Situation, Entry)>,
+    open: LeanMap<NodeId, (Level, Situation, Entry)>,
     /// The first fatal error of each node's process, or else its last error.
-    last_errors: BTreeMap<NodeId, (Situation, Entry)>,
+    last_errors: LeanMap<NodeId, (Situation, Entry)>,
     /// The last error of each node that names an exception of its disk.
-    last_disk_errors: BTreeMap<NodeId, Entry>,
+    last_disk_errors: LeanMap<NodeId, Entry>,
 }
 
 impl Failures {

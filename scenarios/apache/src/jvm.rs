@@ -2,7 +2,7 @@
 
 use super::Apache;
 use super::ROOT_LOGGER;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanCollect, LeanMap};
 use scenarios_file::Tuning;
 use sim_guest::Program;
 use std::collections::BTreeMap;
@@ -53,7 +53,7 @@ pub(super) fn options(tuning: &Tuning) -> Vec<&str> {
 
 /// The settings of Log4j 2, and of its predecessor in distributions before 4.0.
 fn logging(tuning: &Tuning) -> [String; 2] {
-    let mut levels: BTreeMap<&str, &str> = QUIET.iter().map(|name| (*name, "WARN")).lean_collect();
+    let mut levels: LeanMap<&str, &str> = QUIET.iter().map(|name| (*name, "WARN")).collect();
     levels.extend(tuning.log_levels.iter().map(|(name, level)| (name.as_str(), level.as_str())));
     let root = levels.remove(ROOT_LOGGER).unwrap_or("INFO");
 

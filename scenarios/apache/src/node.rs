@@ -10,7 +10,7 @@ use scenarios_runner::cluster::threads::AgentLink;
 use scenarios_runner::cluster::{NodeStart, OBSERVATION, log_dir, node_name};
 use scenarios_runner::recorder::moment;
 use sim_guest::{Delays, End, Failure, Notice, Program};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -35,7 +35,7 @@ pub(super) struct Output {
     pub(super) file: Option<std::fs::File>,
     pub(super) failures: Failures,
     /// The numbers of the changed methods that they have run.
-    pub(super) executed: std::collections::BTreeSet<usize>,
+    pub(super) executed: BTreeSet<usize>,
 }
 
 pub(super) struct Node<'a> {

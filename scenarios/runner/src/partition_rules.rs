@@ -157,10 +157,10 @@ fn cleanup(either: impl Fn(&str, &str) -> Option<ConfigValue>, longest: Duration
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeMap;
+    use broker_types::lean::LeanMap;
 
     fn with(configs: &[(&str, &str)]) -> Cleanup {
-        let configs: BTreeMap<&str, &str> = configs.iter().copied().collect();
+        let configs: LeanMap<&str, &str> = configs.iter().copied().collect();
         let find = |topic: &str, cluster: &str| {
             let value = configs.get(topic).or_else(|| configs.get(cluster))?;
             Some(ConfigValue::Text((*value).to_owned()))

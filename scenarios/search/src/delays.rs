@@ -1,11 +1,11 @@
 //! Narrows the delays of threads down to the sites that a failure needs.
 
+use broker_types::lean::LeanMap;
 use reports::RunReport;
 use scenarios_file::Step;
-use std::collections::BTreeMap;
 
 /// The sites at which each step has delayed a thread, by its index.
-pub(crate) type Visited = BTreeMap<usize, Vec<String>>;
+pub(crate) type Visited = LeanMap<usize, Vec<String>>;
 
 pub(crate) fn visited(report: &RunReport) -> Visited {
     let faults = report.timeline.faults.iter().filter(|fault| !fault.sites.is_empty());

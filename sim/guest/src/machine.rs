@@ -3,7 +3,7 @@
 use crate::api::Program;
 use crate::paths::bytes;
 use crate::protocol::Setup;
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 use std::ffi::{OsStr, OsString};
 use std::fmt::Write;
 
@@ -66,7 +66,7 @@ pub fn environment(variables: impl IntoIterator<Item = (OsString, OsString)>) ->
             .iter()
             .any(|known| known.strip_suffix('*').map_or(name == *known, |prefix| name.starts_with(prefix)))
     };
-    let mut all: BTreeMap<_, _> = variables.into_iter().filter(|(name, _)| !is_per_terminal(name)).collect();
+    let mut all: LeanMap<_, _> = variables.into_iter().filter(|(name, _)| !is_per_terminal(name)).collect();
     for (name, pin, separator) in PINS {
         let value = match (all.remove(OsStr::new(name)).filter(|own| !own.is_empty()), separator) {
             (None, _) => pin.into(),

@@ -3,8 +3,9 @@
 use crate::errno;
 use crate::protocol::{ToGuest, WINDOW};
 use broker_env::{Completion, Connection, Listener, TcpTimeouts};
+use broker_types::lean::LeanMap;
 use bytes::{Bytes, BytesMut};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
@@ -84,9 +85,9 @@ impl Stream {
 
 #[derive(Default)]
 pub(crate) struct Sockets {
-    listeners: BTreeMap<u16, Box<dyn Listener>>,
-    dialing: BTreeMap<u32, Completion<Connection>>,
-    streams: BTreeMap<u32, Stream>,
+    listeners: LeanMap<u16, Box<dyn Listener>>,
+    dialing: LeanMap<u32, Completion<Connection>>,
+    streams: LeanMap<u32, Stream>,
     accepted: u32,
 }
 

@@ -11,8 +11,8 @@ use crate::running::{Running, booted};
 use crate::{machine, paths};
 use broker_env::{Completion, KeepAlive, SharedEnv, TcpTimeouts};
 use broker_types::MonoTime;
+use broker_types::lean::LeanSet;
 use rand_core::Rng;
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::future::poll_fn;
 use std::io::ErrorKind;
@@ -91,7 +91,7 @@ struct Session<'a> {
     hash: u64,
     is_digested: bool,
     /// The notices that come from this side.
-    notices: BTreeSet<Notice>,
+    notices: LeanSet<Notice>,
     /// The output after which it is frozen.
     last_words: Option<&'a str>,
 }
@@ -296,7 +296,7 @@ async fn simulate(
         news: Vec::new(),
         hash: 0,
         is_digested: true,
-        notices: BTreeSet::new(),
+        notices: LeanSet::new(),
         last_words,
     };
     loop {

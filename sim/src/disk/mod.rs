@@ -30,10 +30,10 @@ use crate::time::SimTime;
 use crate::timers::{Action, Timers};
 use crate::trace::Trace;
 use broker_env::Completion;
+use broker_types::lean::LeanMap;
 use bytes::Bytes;
 use faults::{DiskFaults, Operation};
 use rand_chacha::ChaCha8Rng;
-use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -95,7 +95,7 @@ pub(crate) struct State {
     slow_until: SimTime,
     has_filled_up: bool,
     /// When a fault or the capacity last failed an operation, by the directory below the root.
-    last_errors: BTreeMap<std::path::PathBuf, SimTime>,
+    last_errors: LeanMap<std::path::PathBuf, SimTime>,
     open_files: u32,
     max_open_files: u32,
     listener: Option<Listener>,
@@ -144,7 +144,7 @@ impl HostDisk {
             generation: 0,
             slow_until: SimTime(0),
             has_filled_up: false,
-            last_errors: BTreeMap::new(),
+            last_errors: LeanMap::new(),
             open_files: 0,
             max_open_files: u32::MAX,
             listener: None,
@@ -447,7 +447,7 @@ fn rot(state: &mut State, fault: &DiskFault, part: &str, bits: u32, mut rng: Cha
 
 /// The files of a host at one point in time. It shares all but the last few KiB of each file with the disk.
 #[derive(Clone, Default)]
-pub struct DiskSnapshot(BTreeMap<String, rope::Rope>);
+pub struct DiskSnapshot(LeanMap<String, rope::Rope>);
 
 impl DiskSnapshot {
     /// All files in the order of their paths, with their lengths. Paths begin with a slash.

@@ -5,6 +5,7 @@ use super::page_cache::FileData;
 use super::tree::Tree;
 use crate::seed::Seed;
 use crate::time::SimTime;
+use broker_types::lean::LeanSet;
 use bytes::Bytes;
 use proptest::prelude::*;
 
@@ -155,7 +156,7 @@ proptest! {
 
 #[test]
 fn every_fate_of_an_unsynced_write_occurs() {
-    let mut seen = std::collections::BTreeSet::new();
+    let mut seen = LeanSet::new();
     for seed in 0..200 {
         let mut file = FileData::empty();
         file.append(Bytes::from(vec![1; 2048]), SimTime::from_secs(30));
@@ -244,7 +245,7 @@ proptest! {
 
 #[test]
 fn ordered_appends_leave_a_prefix_that_ends_at_a_write_or_at_a_page() {
-    let mut lengths = std::collections::BTreeSet::new();
+    let mut lengths = LeanSet::new();
     for seed in 0..200 {
         let mut file = FileData::empty();
         (1..=3).for_each(|byte| file.append(Bytes::from(vec![byte; 3000]), SimTime::from_secs(30)));

@@ -3,9 +3,10 @@
 use super::crash::{Losses, content_after_power_loss, draw_prefix};
 use super::page_cache::{FileData, What};
 use crate::time::SimTime;
+use broker_types::lean::LeanMap;
 use rand_chacha::ChaCha8Rng;
 use std::borrow::Cow;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::path::{Component, Path};
 
@@ -20,8 +21,8 @@ struct DirChange {
 
 pub(crate) struct Dir {
     /// What processes see.
-    pub(crate) entries: BTreeMap<String, InodeId>,
-    durable: BTreeMap<String, InodeId>,
+    pub(crate) entries: LeanMap<String, InodeId>,
+    durable: LeanMap<String, InodeId>,
     /// Changes that are not durable yet, oldest first. As with a journal, a prefix of them survives a power loss.
     pending: VecDeque<DirChange>,
     /// The number of changes so far.
@@ -30,7 +31,7 @@ pub(crate) struct Dir {
 
 impl Dir {
     fn new() -> Self {
-        Dir { entries: BTreeMap::new(), durable: BTreeMap::new(), pending: VecDeque::new(), changes: 0 }
+        Dir { entries: LeanMap::new(), durable: LeanMap::new(), pending: VecDeque::new(), changes: 0 }
     }
 
     fn change(&mut self, due: SimTime, names: Vec<(String, Option<InodeId>)>) {
@@ -71,7 +72,7 @@ impl Dir {
     }
 }
 
-fn apply(entries: &mut BTreeMap<String, InodeId>, names: &[(String, Option<InodeId>)]) {
+fn apply(entries: &mut LeanMap<String, InodeId>, names: &[(String, Option<InodeId>)]) {
     for (name, to) in names {
         match to {
             Some(inode) => entries.insert(name.clone(), *inode),
@@ -95,7 +96,7 @@ pub(crate) struct FileNode {
 
 /// The file system of a host.
 pub(crate) struct Tree {
-    pub(crate) inodes: BTreeMap<InodeId, Inode>,
+    pub(crate) inodes: LeanMap<InodeId, Inode>,
     next: InodeId,
     /// The number of names that were removed or replaced since the last call of `collect`.
     removed: usize,
@@ -120,7 +121,7 @@ fn names(path: &Path) -> Vec<Cow<'_, str>> {
 
 impl Tree {
     pub(crate) fn new() -> Self {
-        Tree { inodes: BTreeMap::from([(ROOT, Inode::Dir(Dir::new()))]), next: 1, removed: 0, used: 0 }
+        Tree { inodes: LeanMap::from([(ROOT, Inode::Dir(Dir::new()))]), next: 1, removed: 0, used: 0 }
     }
 
     pub(crate) fn dir(&mut self, inode: InodeId) -> io::Result<&mut Dir> {
@@ -310,7 +311,7 @@ impl Tree {
             return;
         }
         self.removed = 0;
-        let mut reached = BTreeMap::new();
+        let mut reached = LeanMap::new();
         let mut open = vec![ROOT];
         while let Some(id) = open.pop() {
             if reached.insert(id, ()).is_some() {

@@ -43,11 +43,11 @@ use crate::seed::{DurationRange, Seed, below};
 use crate::time::SimTime;
 use crate::timers::{Action, Timers};
 use crate::trace::Trace;
+use broker_types::lean::LeanMap;
 use connection::{Conn, Kernel};
 use dial::ListenQueue;
 use link::Link;
 use rand_chacha::ChaCha8Rng;
-use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -133,7 +133,7 @@ pub(crate) struct NetHost {
     pub(crate) ip: Ipv4Addr,
     /// A host without power does not answer packets.
     pub(crate) powered: bool,
-    pub(crate) listeners: BTreeMap<u16, ListenQueue>,
+    pub(crate) listeners: LeanMap<u16, ListenQueue>,
     pub(crate) next_port: u16,
     /// The random stream for latencies of the host's connections to itself.
     pub(crate) loopback: ChaCha8Rng,
@@ -145,10 +145,10 @@ pub(crate) struct Net {
     pub(crate) config: NetworkConfig,
     seed: Seed,
     pub(crate) hosts: Vec<NetHost>,
-    pub(crate) names: BTreeMap<String, HostId>,
+    pub(crate) names: LeanMap<String, HostId>,
     /// Indexed by sender, then by receiver.
     links: Vec<Vec<Link>>,
-    faults: BTreeMap<FaultId, NetworkFault>,
+    faults: LeanMap<FaultId, NetworkFault>,
     /// Connections by slot. A slot is free again when both processes have dropped both halves.
     pub(crate) conns: Vec<Option<Box<Conn>>>,
     pub(crate) free_slots: Vec<usize>,
@@ -175,9 +175,9 @@ impl NetworkCore {
             config,
             seed,
             hosts: Vec::new(),
-            names: BTreeMap::new(),
+            names: LeanMap::new(),
             links: Vec::new(),
-            faults: BTreeMap::new(),
+            faults: LeanMap::new(),
             conns: Vec::new(),
             free_slots: Vec::new(),
             next_connection: 0,
@@ -286,7 +286,7 @@ impl Net {
             name: name.to_owned(),
             ip,
             powered: true,
-            listeners: BTreeMap::new(),
+            listeners: LeanMap::new(),
             next_port: 32_768,
             loopback: self.seed.stream(&format!("network/loopback/{name}")),
         });

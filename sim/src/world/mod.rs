@@ -22,6 +22,7 @@ use crate::time::SimTime;
 use crate::timers::{Action, Key, Timers};
 use crate::trace::{NOWHERE, Trace, kind};
 use broker_env::{SharedEnv, Task};
+use broker_types::lean::LeanMap;
 use bytes::Bytes;
 use madsim::runtime::Handle;
 use madsim::task::AbortHandle;
@@ -57,7 +58,7 @@ pub(crate) struct Shared {
     effects: Arc<Mutex<EffectCounters>>,
     executor: Handle,
     hosts: Mutex<Vec<Arc<Host>>>,
-    faults: Mutex<BTreeMap<FaultId, Fault>>,
+    faults: Mutex<LeanMap<FaultId, Fault>>,
     next_fault: AtomicU64,
     panics: Mutex<Vec<NodePanic>>,
     polls: AtomicU64,

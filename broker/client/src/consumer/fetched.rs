@@ -1,11 +1,11 @@
 //! The fetched batches of one partition, read record by record.
 
 use super::IsolationLevel;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanSet, LeanSort};
 use broker_types::{ErrorCode, LeaderEpoch, Offset, ProducerId};
 use broker_wire::record_batch::{Record, RecordBatch, Records, split_fetched_batches};
 use bytes::Bytes;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// An aborted transaction, as listed in a fetch response.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -26,7 +26,7 @@ pub(super) struct Fetched {
     /// Aborted transactions that start later, by first offset.
     coming: VecDeque<Aborted>,
     /// Producers with an aborted transaction at the current position.
-    aborting: BTreeSet<ProducerId>,
+    aborting: LeanSet<ProducerId>,
     max_batch_bytes: usize,
 }
 
@@ -56,7 +56,7 @@ impl Fetched {
             current: None,
             isolation,
             coming: aborted.into(),
-            aborting: BTreeSet::new(),
+            aborting: LeanSet::new(),
             max_batch_bytes,
         })
     }

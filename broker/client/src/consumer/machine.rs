@@ -17,10 +17,11 @@ use super::{
 };
 use crate::backoff::Backoff;
 use crate::connection::CallError;
+use broker_types::lean::LeanMap;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, TopicId, TopicIdPartition, TopicPartition};
 use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 /// The maximum number of facts of empty fetches kept for the next poll. The oldest are dropped first.
@@ -144,11 +145,11 @@ struct Asked {
 /// Decides for one consumer.
 pub(super) struct Machine {
     config: ConsumerConfig,
-    partitions: BTreeMap<TopicPartition, Assigned>,
+    partitions: LeanMap<TopicPartition, Assigned>,
     /// The fetches in flight.
-    fetches: BTreeMap<u64, Asked>,
+    fetches: LeanMap<u64, Asked>,
     /// The offset and epoch lookups in flight.
-    lookups: BTreeMap<u64, TopicPartition>,
+    lookups: LeanMap<u64, TopicPartition>,
     next_token: u64,
     backoff: Backoff,
     facts: VecDeque<FetchFacts>,
@@ -168,9 +169,9 @@ impl Machine {
     ) -> Self {
         Machine {
             config,
-            partitions: BTreeMap::new(),
-            fetches: BTreeMap::new(),
-            lookups: BTreeMap::new(),
+            partitions: LeanMap::new(),
+            fetches: LeanMap::new(),
+            lookups: LeanMap::new(),
             next_token: 0,
             backoff,
             facts: VecDeque::new(),
@@ -278,7 +279,7 @@ impl Machine {
 
     /// Appends the requests that can be sent now.
     pub(super) fn poll(&mut self, now: MonoTime, view: &mut dyn View, out: &mut Vec<Output>) {
-        let mut fetches: BTreeMap<NodeId, Vec<FetchPart>> = BTreeMap::new();
+        let mut fetches: LeanMap<NodeId, Vec<FetchPart>> = LeanMap::new();
         let may_fetch = self.config.fetches_ahead || !self.has_something();
         let mut refresh = false;
         for (name, assigned) in &mut self.partitions {
@@ -692,8 +693,8 @@ fn note(events: &mut VecDeque<ConsumerEvent>, event: ConsumerEvent) {
 
 /// The partition of a lookup, if its response is still needed.
 fn finish_lookup<'a>(
-    lookups: &mut BTreeMap<u64, TopicPartition>,
-    partitions: &'a mut BTreeMap<TopicPartition, Assigned>,
+    lookups: &mut LeanMap<u64, TopicPartition>,
+    partitions: &'a mut LeanMap<TopicPartition, Assigned>,
     token: u64,
 ) -> Option<(TopicPartition, &'a mut Assigned)> {
     let name = lookups.remove(&token)?;

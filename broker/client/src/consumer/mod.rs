@@ -16,6 +16,7 @@ use crate::client::Client;
 use crate::connection::{Answer, CallError, Lane, Readiness, Reply};
 use crate::metadata_cache::{MetadataCache, NodeAddress};
 use crate::signal::{Alarm, lock};
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, ProducerId, TopicId, TopicPartition};
 use broker_wire::messages::convert::{
     from_broker_id, from_error_code, from_leader_epoch, from_offset, from_uuid, text, to_leader_epoch,
@@ -34,7 +35,6 @@ use fetched::Aborted;
 use group::{CommittedPartition, OffsetAndMetadata};
 use machine::{FetchAnswer, FetchPart, Leader, Machine, Output, View};
 use session::Session;
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
@@ -218,11 +218,11 @@ pub struct Consumer {
     lane: Lane,
     config: ConsumerConfig,
     machine: Machine,
-    asked: BTreeMap<u64, Asked>,
+    asked: LeanMap<u64, Asked>,
     alarm: Alarm,
-    sessions: BTreeMap<NodeId, Session>,
+    sessions: LeanMap<NodeId, Session>,
     /// The first partition of the last fetch to each node that could not have returned records of all its partitions.
-    turns: BTreeMap<NodeId, TopicPartition>,
+    turns: LeanMap<NodeId, TopicPartition>,
     /// A batch was larger than `max.partition.fetch.bytes`. Only the first partition of a response gets such a batch.
     has_large_batches: bool,
 }
@@ -253,10 +253,10 @@ impl Consumer {
             lane,
             config,
             machine,
-            asked: BTreeMap::new(),
+            asked: LeanMap::new(),
             alarm,
-            sessions: BTreeMap::new(),
-            turns: BTreeMap::new(),
+            sessions: LeanMap::new(),
+            turns: LeanMap::new(),
             has_large_batches: false,
         }
     }

@@ -2,9 +2,8 @@
 
 use super::machine::{FetchAnswer, FetchPart};
 use broker_types::TopicPartition;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use bytes::Bytes;
-use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub(super) struct Session {
@@ -12,15 +11,15 @@ pub(super) struct Session {
     pub(super) id: i32,
     /// The epoch of the next request. 0 ends the session with `id`, and begins a new one.
     pub(super) epoch: i32,
-    wanted: BTreeMap<TopicPartition, FetchPart>,
+    wanted: LeanMap<TopicPartition, FetchPart>,
     /// The last answer for each partition, without its records.
-    answers: BTreeMap<TopicPartition, FetchAnswer>,
+    answers: LeanMap<TopicPartition, FetchAnswer>,
 }
 
 impl Session {
     /// Returns the partitions that a request for `parts` must list, and those that the broker must forget.
     pub(super) fn changes(&mut self, parts: &[FetchPart]) -> (Vec<FetchPart>, Vec<FetchPart>) {
-        let wanted = parts.iter().map(|part| (part.partition.clone(), part.clone())).lean_collect();
+        let wanted = parts.iter().map(|part| (part.partition.clone(), part.clone())).collect();
         let former = std::mem::replace(&mut self.wanted, wanted);
         let stays = |old: &FetchPart| self.wanted.get(&old.partition).is_some_and(|new| new.topic_id == old.topic_id);
         let changed = parts.iter().filter(|part| former.get(&part.partition) != Some(part)).cloned().collect();

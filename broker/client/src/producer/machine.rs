@@ -13,13 +13,14 @@ use super::{Acks, AfterEpochBump, ProduceError, ProducerConfig, Record, RecordMe
 use crate::backoff::Backoff;
 use crate::connection::CallError;
 use crate::error::Outcome;
+use broker_types::lean::LeanMap;
 use broker_types::{
     ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicName, TopicPartition,
 };
 use broker_wire::record_batch::RecordBatchBuilder;
 use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// The cluster, as the machine needs it.
 pub(crate) trait View {
@@ -125,11 +126,11 @@ struct Unassigned<T> {
 pub(crate) struct Machine<T> {
     config: ProducerConfig,
     identity: Identity,
-    topics: BTreeMap<TopicName, Unassigned<T>>,
-    partitions: BTreeMap<TopicPartition, Partition<T>>,
+    topics: LeanMap<TopicName, Unassigned<T>>,
+    partitions: LeanMap<TopicPartition, Partition<T>>,
     /// The used buffer memory in bytes, at most `buffer_memory`.
     buffered: usize,
-    requests: BTreeMap<u64, Sent>,
+    requests: LeanMap<u64, Sent>,
     next_request: u64,
     /// Send all batches without waiting for linger.
     flushing: bool,
@@ -152,10 +153,10 @@ impl<T> Machine<T> {
         Machine {
             config,
             identity,
-            topics: BTreeMap::new(),
-            partitions: BTreeMap::new(),
+            topics: LeanMap::new(),
+            partitions: LeanMap::new(),
             buffered: 0,
-            requests: BTreeMap::new(),
+            requests: LeanMap::new(),
             next_request: 0,
             flushing: false,
             is_transactional: false,
@@ -420,7 +421,7 @@ impl<T> Machine<T> {
 
     /// Sends at most one request to each node, with at most one batch of each partition. Returns whether it sent any.
     fn send_one_of_each(&mut self, now: MonoTime, view: &mut dyn View, out: &mut Vec<Output<T>>) -> bool {
-        let mut requests: BTreeMap<NodeId, Draft> = BTreeMap::new();
+        let mut requests: LeanMap<NodeId, Draft> = LeanMap::new();
         let mut refresh = false;
         let full = self.buffered + self.config.batch_size > self.config.buffer_memory;
         let hurry = self.flushing || full;

@@ -22,6 +22,7 @@ use crate::error::Outcome;
 use crate::metadata_cache::{MetadataCache, NodeAddress};
 use crate::signal::{Alarm, lock};
 use broker_types::LeaderEpoch;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{
     ErrorCode, MonoTime, NodeId, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicId, TopicName, TopicPartition,
     TransactionalId,
@@ -43,7 +44,6 @@ pub use broker_wire::record_batch::RecordHeader;
 use bytes::Bytes;
 use machine::{Leader, Machine, Output, Part, PartAnswer, Refused, View};
 use registration::Registration;
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -259,7 +259,7 @@ struct Shared {
     transactional: Option<TransactionalLink>,
     machine: Mutex<Machine<Receipt>>,
     /// The topics whose metadata the client already keeps.
-    topics: Mutex<std::collections::BTreeSet<TopicName>>,
+    topics: Mutex<LeanSet<TopicName>>,
     /// Notified when records have a result.
     settled: Notify,
     closed: AtomicBool,
@@ -445,7 +445,7 @@ const PRODUCER_ID: u64 = 0;
 async fn keep_producing(shared: Arc<Shared>) {
     let env = shared.client.core.env.clone();
     let mut alarm = Alarm::new(&*env);
-    let mut asked: BTreeMap<u64, Asked> = BTreeMap::new();
+    let mut asked: LeanMap<u64, Asked> = LeanMap::new();
     let mut out = Vec::new();
     let mut attempts = 0;
     loop {

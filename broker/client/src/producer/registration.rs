@@ -4,12 +4,12 @@
 //! AddPartitionsToTxn first: the coordinator writes markers only to the partitions that it knows.
 
 use broker_types::TopicPartition;
-use std::collections::BTreeSet;
+use broker_types::lean::LeanSet;
 
 /// The partitions of one transaction.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(crate) struct Registration {
-    added: BTreeSet<TopicPartition>,
+    added: LeanSet<TopicPartition>,
     /// The partitions in the request that is in flight. There is at most one.
     requested: Vec<TopicPartition>,
     /// A request was sent. The coordinator may have begun the transaction.

@@ -5,6 +5,7 @@ use super::{Acks, AfterEpochBump, ProduceError, ProducerConfig, Record, RecordMe
 use crate::backoff::Backoff;
 use crate::connection::CallError;
 use crate::error::Outcome;
+use broker_types::lean::LeanMap;
 use broker_types::{
     ErrorCode, MonoTime, NodeId, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicName, TopicPartition,
     increment_sequence,
@@ -13,7 +14,7 @@ use broker_wire::record_batch::RecordBatch;
 use proptest::prelude::*;
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 const PARTITIONS: i32 = 2;
@@ -95,14 +96,14 @@ struct World {
     now: MonoTime,
     machine: Machine<u32>,
     cluster: Cluster,
-    logs: BTreeMap<i32, Log>,
+    logs: LeanMap<i32, Log>,
     /// The requests in flight, in order.
     wire: VecDeque<(u64, NodeId, Vec<Part>)>,
     /// Requests whose connection ended before their response. The broker may still process them.
     delayed: Vec<Vec<Part>>,
-    results: BTreeMap<u32, Result<RecordMetadata, ProduceError>>,
+    results: LeanMap<u32, Result<RecordMetadata, ProduceError>>,
     /// The values sent to each partition, in order.
-    sent: BTreeMap<i32, Vec<u32>>,
+    sent: LeanMap<i32, Vec<u32>>,
     next_value: u32,
     most_in_flight: usize,
     /// The partitions that the machine asked to add to its transaction.
@@ -121,8 +122,8 @@ impl World {
             logs,
             wire: VecDeque::new(),
             delayed: Vec::new(),
-            results: BTreeMap::new(),
-            sent: BTreeMap::new(),
+            results: LeanMap::new(),
+            sent: LeanMap::new(),
             next_value: 0,
             most_in_flight: 0,
             adding: Vec::new(),

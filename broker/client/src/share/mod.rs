@@ -5,7 +5,7 @@ mod membership;
 
 use crate::connection::Lane;
 use crate::{Client, ClientError};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::Acknowledgement;
 use broker_types::{ErrorCode, GroupId, MemberId, NodeId, Offset, TopicIdPartition, TopicName};
 use broker_wire::messages::share::*;
@@ -13,7 +13,6 @@ use broker_wire::record_batch::split_fetched_batches;
 use broker_wire::{Request, Response};
 use bytes::Bytes;
 use membership::Membership;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The settings of a [`ShareConsumer`].
@@ -78,7 +77,7 @@ pub struct SharedRecord {
 struct Session {
     lane: Lane,
     epoch: i32,
-    partitions: BTreeSet<TopicIdPartition>,
+    partitions: LeanSet<TopicIdPartition>,
 }
 
 /// See the module's documentation.
@@ -86,11 +85,11 @@ pub struct ShareConsumer {
     client: Client,
     config: ShareConfig,
     membership: Membership,
-    sessions: BTreeMap<NodeId, Session>,
+    sessions: LeanMap<NodeId, Session>,
     /// The broker of the last poll.
     broker: NodeId,
     /// Acknowledgements for that broker.
-    unsent: BTreeMap<TopicIdPartition, BTreeMap<Offset, Acknowledgement>>,
+    unsent: LeanMap<TopicIdPartition, LeanMap<Offset, Acknowledgement>>,
 }
 
 impl ShareConsumer {
@@ -103,9 +102,9 @@ impl ShareConsumer {
             client: client.clone(),
             config,
             membership,
-            sessions: BTreeMap::new(),
+            sessions: LeanMap::new(),
             broker: NodeId(-1),
-            unsent: BTreeMap::new(),
+            unsent: LeanMap::new(),
         }
     }
 
@@ -169,8 +168,8 @@ impl ShareConsumer {
         self.membership.leave().await;
     }
 
-    fn leaders(&self, assigned: &[TopicIdPartition]) -> BTreeMap<NodeId, BTreeSet<TopicIdPartition>> {
-        let (topic, mut leaders) = (self.client.cached_topic(&self.config.topic), BTreeMap::<_, BTreeSet<_>>::new());
+    fn leaders(&self, assigned: &[TopicIdPartition]) -> LeanMap<NodeId, LeanSet<TopicIdPartition>> {
+        let (topic, mut leaders) = (self.client.cached_topic(&self.config.topic), LeanMap::<_, LeanSet<_>>::new());
         for id in assigned {
             match topic
                 .as_ref()
@@ -185,7 +184,7 @@ impl ShareConsumer {
     }
 
     fn renews(&self) -> bool {
-        self.unsent.values().flat_map(BTreeMap::values).any(|kind| *kind == Acknowledgement::Renew)
+        self.unsent.values().flat_map(LeanMap::values).any(|kind| *kind == Acknowledgement::Renew)
     }
 
     fn take_unsent(&mut self) -> Vec<OfTopic<AcknowledgedPartition>> {
@@ -204,11 +203,11 @@ impl ShareConsumer {
         }))
     }
 
-    async fn fetch(&mut self, partitions: BTreeSet<TopicIdPartition>, max_records: i32) -> Option<ShareFetchResponse> {
+    async fn fetch(&mut self, partitions: LeanSet<TopicIdPartition>, max_records: i32) -> Option<ShareFetchResponse> {
         let core = &self.client.core;
         let session = self.sessions.entry(self.broker).or_insert_with(|| {
             self.unsent.clear();
-            Session { lane: core.new_lane(core.config.request_timeout), epoch: 0, partitions: BTreeSet::new() }
+            Session { lane: core.new_lane(core.config.request_timeout), epoch: 0, partitions: LeanSet::new() }
         });
         let forgotten = OfTopic::list(session.partitions.difference(&partitions).map(|id| (id.topic, id.partition)));
         partitions.iter().for_each(|id| _ = self.unsent.entry(*id).or_default());
@@ -277,7 +276,7 @@ impl ShareConsumer {
             .acquired
             .iter()
             .flat_map(|range| (range.first.0..=range.last.0).map(|offset| (Offset(offset), range.count)));
-        let (mut counts, mut records): (BTreeMap<_, _>, _) = (offsets.lean_collect(), Vec::new());
+        let (mut counts, mut records): (LeanMap<_, _>, _) = (offsets.collect(), Vec::new());
         for batch in
             split_fetched_batches(result.records.clone()).ok()?.iter().filter(|batch| !batch.header().is_control())
         {

@@ -12,9 +12,9 @@ use crate::metadata::{
     GROUP_KEYS, STORE_ID, TopicConfigs, TopicKey, UNCLEAN_LEADER_ELECTION, check_group_limits, check_local_retention,
     check_required, check_rules, check_tiering,
 };
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::records::metadata::{ConfigRecord, ConfigResource, ConfigResourceType, MetadataRecord};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The longest value in bytes, as in Kafka.
@@ -110,7 +110,7 @@ impl Active {
         resets_others: bool,
     ) -> Result<Vec<MetadataRecord>, Refusal> {
         self.check_resource(resource)?;
-        let mut keys = BTreeSet::new();
+        let mut keys = LeanSet::new();
         let mut records = Vec::new();
         let own = self.image().config(resource);
         for (key, change) in changes {

@@ -8,9 +8,9 @@
 use super::partition_change::{Election, PartitionChange};
 use super::{Active, BrokerHeartbeat, ControllerConfig, ControllerResponse, Decision, Refusal, check_batch_size};
 use crate::metadata::{LOST_DIRECTORY, PartitionRegistration};
+use broker_types::lean::LeanSet;
 use broker_types::{BrokerId, DirectoryId, ErrorCode, MonoTime, TopicIdPartition};
 use broker_wire::records::metadata::MetadataRecord;
-use std::collections::BTreeSet;
 
 impl Active {
     pub(super) fn heartbeat_with_failures(
@@ -43,7 +43,7 @@ impl Active {
         broker: BrokerId,
         replicas: Vec<(TopicIdPartition, DirectoryId)>,
     ) -> Result<Decision, Refusal> {
-        let (mut records, mut results, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let (mut records, mut results, mut seen) = (Vec::new(), Vec::new(), LeanSet::new());
         for (id, asked) in replicas {
             // The request may be older than the failure of its directory.
             let directory = if self.directories_of(broker).contains(&asked) { asked } else { LOST_DIRECTORY };

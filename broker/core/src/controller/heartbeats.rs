@@ -12,12 +12,12 @@
 
 use super::{Active, BrokerHeartbeat, ControllerConfig, ControllerResponse, Decision, HeartbeatReply, Refusal};
 use crate::metadata::MetadataImage;
+use broker_types::lean::LeanMap;
 use broker_types::{BrokerEpoch, BrokerId, MonoTime, Offset};
-use std::collections::BTreeMap;
 
 /// The sessions of all brokers since this controller became active.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Sessions(BTreeMap<BrokerId, Session>);
+pub(super) struct Sessions(LeanMap<BrokerId, Session>);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Session {
@@ -42,7 +42,7 @@ enum BrokerState {
 impl Sessions {
     /// Gives every unfenced broker a session until `deadline`.
     pub(super) fn start(image: &MetadataImage, deadline: MonoTime) -> Self {
-        let mut sessions = Sessions(BTreeMap::new());
+        let mut sessions = Sessions(LeanMap::new());
         for registration in image.brokers().values().filter(|registration| !registration.fenced) {
             sessions.touch(registration.broker, registration.epoch, deadline);
         }

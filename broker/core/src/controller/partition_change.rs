@@ -13,7 +13,7 @@ use super::{
     ElectionType, Refusal, check_batch_size, elr,
 };
 use crate::metadata::{LOST_DIRECTORY, MetadataImage, PartitionRegistration, TopicConfigs, UNCLEAN_LEADER_ELECTION};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, TopicId, TopicIdPartition, TopicPartition};
 use broker_wire::records::metadata::{LeaderRecoveryState, MetadataRecord, PartitionChangeRecord};
@@ -211,7 +211,7 @@ impl Active {
             all.collect()
         });
         let (mut records, mut results) = (Vec::new(), Vec::new());
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = LeanSet::new();
         for partition in asked {
             // A partition that is listed twice is elected once, and gets one result.
             if !seen.insert(partition.clone()) {
@@ -319,7 +319,7 @@ fn check_proposal(
     if asked.partition_epoch < partition.partition_epoch {
         return Err(ErrorCode::InvalidUpdateVersion);
     }
-    let members: std::collections::BTreeSet<BrokerId> = asked.isr.iter().map(|(member, _)| *member).lean_collect();
+    let members: LeanSet<BrokerId> = asked.isr.iter().map(|(member, _)| *member).collect();
     let is_isr = members.len() == asked.isr.len() && members.iter().all(|m| partition.replicas.contains(m));
     if !is_isr || !members.contains(&broker) {
         return Err(ErrorCode::InvalidRequest);

@@ -6,10 +6,10 @@
 
 use super::{ErrorCode, Refusal};
 use crate::metadata::{MetadataImage, UNASSIGNED_DIRECTORY};
+use broker_types::lean::LeanMap;
 use broker_types::{BrokerId, DirectoryId, Uuid};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Places the partitions of one topic.
@@ -45,7 +45,7 @@ impl Rack {
 impl Placer {
     /// Uses every registered broker that is not shutting down. As in Kafka, a shutdown has ended once the broker is fenced.
     pub(super) fn new(image: &MetadataImage, rng: &mut ChaCha8Rng) -> Self {
-        let mut racks: BTreeMap<Option<Arc<str>>, Rack> = BTreeMap::new();
+        let mut racks: LeanMap<Option<Arc<str>>, Rack> = LeanMap::new();
         let (mut brokers, mut unfenced) = (0, 0);
         for registration in image.brokers().values().filter(|r| r.fenced || !r.in_controlled_shutdown) {
             let rack = racks.entry(registration.rack.clone()).or_default();

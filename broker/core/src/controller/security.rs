@@ -5,7 +5,7 @@ use super::{Active, ControllerConfig, ControllerResponse, Decision, Refusal, che
 use crate::authorizer::{self, AclFilter};
 use crate::metadata::QuotaEntity;
 use crate::quota::{CLIENT_ID, IP, Kind, USER};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanSet, LeanSort};
 use broker_types::{ErrorCode, Uuid};
 use broker_wire::records::metadata::{
     AccessControlEntryRecord, Acl, ClientQuotaRecord, MetadataRecord, RemoveAccessControlEntryRecord,
@@ -13,7 +13,6 @@ use broker_wire::records::metadata::{
 };
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The most ACLs that the filters of one request may match together, as in Kafka.
@@ -47,7 +46,7 @@ impl Active {
         rng: &mut ChaCha8Rng,
         acls: Vec<Acl>,
     ) -> Result<Decision, Refusal> {
-        let (mut records, mut results, mut added) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let (mut records, mut results, mut added) = (Vec::new(), Vec::new(), LeanSet::new());
         for acl in acls {
             let result = authorizer::check(&acl).map_err(invalid);
             let by_name = self.image().security().acls_of(acl.resource_type, acl.pattern_type);
@@ -65,7 +64,7 @@ impl Active {
     }
 
     pub(super) fn delete_acls(&self, config: &ControllerConfig, filters: &[AclFilter]) -> Result<Decision, Refusal> {
-        let (all, mut ids, mut results, mut matches) = (self.image().security().acls(), BTreeSet::new(), Vec::new(), 0);
+        let (all, mut ids, mut results, mut matches) = (self.image().security().acls(), LeanSet::new(), Vec::new(), 0);
         for filter in filters {
             let found: Vec<_> = all.iter().filter(|(_, acl)| filter.is_valid() && filter.matches(acl)).collect();
             matches += found.len();
@@ -129,7 +128,7 @@ impl Active {
         changes: Vec<QuotaChange>,
         validate_only: bool,
     ) -> Result<Decision, Refusal> {
-        let (mut records, mut results, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let (mut records, mut results, mut seen) = (Vec::new(), Vec::new(), LeanSet::new());
         for change in changes {
             let mut entity = change.entity.clone();
             entity.lean_sort();

@@ -8,7 +8,7 @@ use super::{
     Refusal, TopicRef, check_batch_size,
 };
 use crate::metadata::{TOPIC_KEYS, TopicConfigs, TopicImage, required_settings};
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, PartitionEpoch, TopicId, TopicName, Uuid};
 use broker_wire::records::metadata::{
     ConfigRecord, ConfigResource, ConfigResourceType, LeaderRecoveryState, MetadataRecord, PartitionRecord,
@@ -16,7 +16,6 @@ use broker_wire::records::metadata::{
 };
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A configuration key and its value.
@@ -33,8 +32,8 @@ impl Active {
         validate_only: bool,
     ) -> Result<Decision, Refusal> {
         let repeated = repeated(topics.iter().map(|topic| &topic.name));
-        let mut taken: BTreeSet<TopicId> = BTreeSet::new();
-        let mut collisions: BTreeMap<String, TopicName> = BTreeMap::new();
+        let mut taken: LeanSet<TopicId> = LeanSet::new();
+        let mut collisions: LeanMap<String, TopicName> = LeanMap::new();
         for name in self.image().topic_ids().keys().filter(|name| name.as_str().contains(['.', '_'])) {
             collisions.insert(without_dots(name), name.clone());
         }
@@ -66,8 +65,8 @@ impl Active {
         config: &ControllerConfig,
         rng: &mut ChaCha8Rng,
         topic: &NewTopic,
-        taken: &mut BTreeSet<TopicId>,
-        collisions: &BTreeMap<String, TopicName>,
+        taken: &mut LeanSet<TopicId>,
+        collisions: &LeanMap<String, TopicName>,
     ) -> Result<(CreatedTopic, Vec<MetadataRecord>), Refusal> {
         let name = &topic.name;
         check_name(name)?;
@@ -145,7 +144,7 @@ impl Active {
 
     pub(super) fn check_assignment(&self, replicas: &[BrokerId], others: Option<usize>) -> Result<(), Refusal> {
         let refuse = |message: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
-        let distinct: BTreeSet<&BrokerId> = replicas.iter().lean_collect();
+        let distinct: LeanSet<&BrokerId> = replicas.iter().collect();
         if replicas.is_empty() || distinct.len() != replicas.len() {
             return refuse(format!("{replicas:?} is not a list of distinct brokers"));
         }
@@ -190,7 +189,7 @@ impl Active {
             return Err(Refusal::new(ErrorCode::TopicDeletionDisabled, "delete.topic.enable is false"));
         }
         let repeated = repeated(topics.iter().cloned());
-        let (mut records, mut deleted) = (Vec::new(), BTreeSet::new());
+        let (mut records, mut deleted) = (Vec::new(), LeanSet::new());
         let mut results = Vec::with_capacity(topics.len());
         for asked in topics.into_iter().filter(|asked| !repeated.contains(asked)) {
             let (topic, unknown) = match &asked {
@@ -322,8 +321,7 @@ fn without_dots(name: &TopicName) -> String {
 
 fn checked_configs(config: &ControllerConfig, topic: &NewTopic) -> Result<Vec<Setting>, Refusal> {
     let required = required_settings(topic.name.as_str()).iter();
-    let mut configs: BTreeMap<Arc<str>, Arc<str>> =
-        required.map(|&(key, value)| (key.into(), value.into())).lean_collect();
+    let mut configs: LeanMap<Arc<str>, Arc<str>> = required.map(|&(key, value)| (key.into(), value.into())).collect();
     for (key, value) in &topic.configs {
         let Some(value) = value else {
             return Err(Refusal::new(ErrorCode::InvalidConfig, format!("{key} has no value")));

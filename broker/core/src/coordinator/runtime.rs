@@ -2,12 +2,13 @@
 //! append fails or the leadership ends.
 
 use super::{Batch, Coordinator, Now, Output, Replay, RequestId, Transactional, after_append};
+use broker_types::lean::LeanMap;
 use broker_types::observation::{
     CoordinatorFact, CoordinatorLoaded, CoordinatorRestored, CoordinatorUnloaded, CoordinatorWrote,
 };
 use broker_types::{CoordinatorKind, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset};
 use broker_wire::{Request, Response};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Deref;
 use std::time::Duration;
 
@@ -57,7 +58,7 @@ pub(crate) struct Runtime<S, T> {
     log: Coordinator<S, Parked<T>>,
     /// How long a response may wait.
     timeout: Duration,
-    waiting: BTreeMap<RequestId, Waiting>,
+    waiting: LeanMap<RequestId, Waiting>,
     /// What to report when the log is committed up to an offset, exclusive.
     unreported: VecDeque<(Offset, Vec<Observation>)>,
 }
@@ -74,7 +75,7 @@ impl<S: Coordinated, T> Runtime<S, T> {
     /// Begins a leadership in `epoch` of a log with the offsets `start..end`.
     pub(crate) fn new(partition: i32, (epoch, start, end): (LeaderEpoch, Offset, Offset), timeout: Duration) -> Self {
         let log = Coordinator::new(epoch, end, start, S::default());
-        Runtime { partition, log, timeout, waiting: BTreeMap::new(), unreported: VecDeque::new() }
+        Runtime { partition, log, timeout, waiting: LeanMap::new(), unreported: VecDeque::new() }
     }
 
     pub(crate) fn load(&mut self, batch: &Batch<S::Record>) {

@@ -1,7 +1,7 @@
 //! The deadlines of one coordinator. Each timer is set at most once at a time.
 
 use broker_types::MonoTime;
-use std::collections::{BTreeMap, BTreeSet};
+use broker_types::lean::{LeanMap, LeanSet};
 use std::time::Duration;
 
 /// The delay of a timer that would otherwise be due in the wakeup that sets it.
@@ -10,15 +10,15 @@ const MIN_DELAY: Duration = Duration::from_millis(1);
 /// Timers that are identified by a `T`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Timers<T: Ord> {
-    due: BTreeSet<(MonoTime, T)>,
-    times: BTreeMap<T, MonoTime>,
+    due: LeanSet<(MonoTime, T)>,
+    times: LeanMap<T, MonoTime>,
     /// When the last timer fired.
     fired_at: Option<MonoTime>,
 }
 
 impl<T: Ord> Default for Timers<T> {
     fn default() -> Self {
-        Timers { due: BTreeSet::new(), times: BTreeMap::new(), fired_at: None }
+        Timers { due: LeanSet::new(), times: LeanMap::new(), fired_at: None }
     }
 }
 

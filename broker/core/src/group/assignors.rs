@@ -6,13 +6,12 @@
 #[cfg(test)]
 mod tests;
 
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{MemberId, TopicId, TopicIdPartition};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub(super) type Partitions = BTreeSet<TopicIdPartition>;
+pub(super) type Partitions = LeanSet<TopicIdPartition>;
 
 /// How many times `uniform` tries to level out members with different subscriptions.
 const MAX_ROUNDS: usize = 16;
@@ -42,7 +41,7 @@ impl Assignor {
     }
 
     /// Assigns every partition of a subscribed topic to one of the topic's subscribers. The result has all members.
-    pub(super) fn assign(self, input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
+    pub(super) fn assign(self, input: &Subscriptions) -> LeanMap<MemberId, Partitions> {
         match self {
             Assignor::Range => range(input),
             Assignor::Uniform if input.are_equal() => equal_shares(input),
@@ -54,16 +53,16 @@ impl Assignor {
 /// What the members of a group subscribe to.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Subscriptions {
-    pub(super) members: BTreeMap<MemberId, Subscriber>,
+    pub(super) members: LeanMap<MemberId, Subscriber>,
     /// The number of partitions of each topic in `members`.
-    pub(super) topics: BTreeMap<TopicId, i32>,
+    pub(super) topics: LeanMap<TopicId, i32>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Subscriber {
     pub(super) instance: Option<Arc<str>>,
     /// Only topics that exist.
-    pub(super) topics: Arc<BTreeSet<TopicId>>,
+    pub(super) topics: Arc<LeanSet<TopicId>>,
     /// The member's part of the previous target assignment. Its topics may be gone.
     pub(super) previous: Partitions,
 }
@@ -85,11 +84,11 @@ fn partitions(topic: TopicId, numbers: std::ops::Range<i32>) -> impl Iterator<It
 }
 
 /// Static members come first, so that a restart under a new member id changes nothing.
-fn range(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
+fn range(input: &Subscriptions) -> LeanMap<MemberId, Partitions> {
     let mut members: Vec<_> = input.members.iter().collect();
     members.lean_sort_by_key(|(id, member)| (member.instance.is_none(), &member.instance, *id));
-    let mut assigned: BTreeMap<MemberId, Partitions> =
-        input.members.keys().map(|id| (id.clone(), Partitions::new())).lean_collect();
+    let mut assigned: LeanMap<MemberId, Partitions> =
+        input.members.keys().map(|id| (id.clone(), Partitions::new())).collect();
     for (topic, count) in &input.topics {
         let subscribers: Vec<_> = members.iter().filter(|(_, member)| member.topics.contains(topic)).collect();
         let Ok(size) = i32::try_from(subscribers.len()) else { continue };
@@ -104,11 +103,11 @@ fn range(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
 }
 
 /// For members that all subscribe to the same topics.
-fn equal_shares(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
-    let mut rest: Partitions = input.partitions().lean_collect();
+fn equal_shares(input: &Subscriptions) -> LeanMap<MemberId, Partitions> {
+    let mut rest: Partitions = input.partitions().collect();
     let size = input.members.len();
     if size == 0 {
-        return BTreeMap::new();
+        return LeanMap::new();
     }
     let (share, mut larger_shares) = (rest.len() / size, rest.len() % size);
     let mut assigned = Vec::with_capacity(size);
@@ -134,24 +133,24 @@ fn equal_shares(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
         kept.extend(rest.by_ref().take(room));
         (id, kept)
     };
-    assigned.into_iter().map(fill).lean_collect()
+    assigned.into_iter().map(fill).collect()
 }
 
 /// Members with different subscriptions, by their positions, and what they get.
 struct Loads {
     assigned: Vec<Partitions>,
     /// The subscribers of each topic.
-    subscribers: BTreeMap<TopicId, Vec<usize>>,
+    subscribers: LeanMap<TopicId, Vec<usize>>,
 }
 
 /// For members that subscribe to different topics.
-fn least_loaded(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
-    let mut free: Partitions = input.partitions().lean_collect();
-    let mut loads = Loads { assigned: Vec::new(), subscribers: BTreeMap::new() };
+fn least_loaded(input: &Subscriptions) -> LeanMap<MemberId, Partitions> {
+    let mut free: Partitions = input.partitions().collect();
+    let mut loads = Loads { assigned: Vec::new(), subscribers: LeanMap::new() };
     for (position, member) in input.members.values().enumerate() {
         let previous = member.previous.iter().copied();
         let kept = previous.filter(|partition| member.topics.contains(&partition.topic) && free.remove(partition));
-        loads.assigned.push(kept.lean_collect());
+        loads.assigned.push(kept.collect());
         for topic in &*member.topics {
             loads.subscribers.entry(*topic).or_default().push(position);
         }
@@ -174,14 +173,14 @@ fn least_loaded(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
             break;
         }
     }
-    input.members.keys().cloned().zip(loads.assigned).lean_collect()
+    input.members.keys().cloned().zip(loads.assigned).collect()
 }
 
 impl Loads {
     /// Gives each partition to the subscriber that has the fewest.
     fn assign(&mut self, topic: TopicId, partitions: impl Iterator<Item = TopicIdPartition>) {
         let subscribers = self.subscribers[&topic].iter();
-        let mut by_load: BTreeSet<_> = subscribers.map(|member| (self.assigned[*member].len(), *member)).lean_collect();
+        let mut by_load: LeanSet<_> = subscribers.map(|member| (self.assigned[*member].len(), *member)).collect();
         for partition in partitions {
             let Some((load, member)) = by_load.pop_first() else { return };
             self.assigned[member].insert(partition);

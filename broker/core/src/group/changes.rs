@@ -5,12 +5,11 @@ use crate::group::state::{Group, Groups, Stored, with_roster};
 use crate::group::timers::Timer;
 use crate::group::{GroupCoordinator, Now, Output, classic, removals};
 use crate::metadata::{MetadataImage, SESSION_TIMEOUT};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanSet, LeanSort};
 use broker_types::observation::{GroupChanged, MemberChanged, MemberGone, ShareGroupChanged};
 use broker_types::{ErrorCode, GroupId, GroupState, LeaderEpoch, MemberId, Observation};
 use broker_wire::records::groups::MemberState;
 use imbl::ordmap::DiffItem;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 impl GroupCoordinator {
@@ -169,8 +168,8 @@ fn gone_members<P: Stored>(before: &Group, after: &Group) -> Vec<MemberId> {
     gone.collect()
 }
 
-fn changed_members<P: Protocol>(before: &Roster<P>, after: &Roster<P>) -> BTreeSet<MemberId> {
-    let mut ids = BTreeSet::new();
+fn changed_members<P: Protocol>(before: &Roster<P>, after: &Roster<P>) -> LeanSet<MemberId> {
+    let mut ids = LeanSet::new();
     let mut add = |change: Option<&MemberId>| ids.extend(change.cloned());
     before.members.diff(&after.members).for_each(|change| add(key(change)));
     before.current.diff(&after.current).for_each(|change| add(key(change)));

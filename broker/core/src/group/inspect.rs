@@ -3,7 +3,6 @@
 use super::assignors::Partitions;
 use super::timers::Timer;
 use super::{GroupCoordinator, Groups};
-use broker_types::lean::LeanCollect;
 use broker_types::observation::GroupState;
 use broker_types::{GroupId, MemberId, MonoTime, Offset};
 
@@ -30,7 +29,7 @@ impl GroupCoordinator {
     #[doc(hidden)]
     pub fn reserved_for(&self, name: &GroupId, member: &MemberId) -> Option<(i32, Partitions)> {
         let current = self.consumer_group(name)?.current.get(member)?;
-        Some((current.epoch, current.all().map(|(partition, _)| *partition).lean_collect()))
+        Some((current.epoch, current.all().map(|(partition, _)| *partition).collect()))
     }
 
     /// The number of regular expressions whose topics a KIP-848 group has stored.

@@ -5,10 +5,10 @@ use super::roster::{Draft, Protocol, Roster};
 use super::state::{Groups, Stored};
 use super::{GroupCoordinator, Now, Output};
 use crate::coordinator::Call;
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, GroupId, MemberId};
 use broker_wire::records::groups::GroupRecord;
 use broker_wire::{Request, Response};
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The epoch with which a member leaves.
@@ -96,7 +96,7 @@ impl GroupCoordinator {
         name: &GroupId,
         id: &MemberId,
         epoch: i32,
-        owned: Option<&BTreeSet<P::Item>>,
+        owned: Option<&LeanSet<P::Item>>,
     ) -> Result<Draft<P>, Refusal> {
         let group = self.log.latest().roster::<P>(name)?;
         if !group.members.contains_key(id) {

@@ -40,6 +40,7 @@ pub use state::{CommittedOffset, Groups};
 use crate::coordinator::{self, Batch, Call, Coordinated, Machine, Parked, Runtime, Timers, after_append};
 use crate::metadata::MetadataImage;
 use Task::Assignment;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{CoordinatorFact, GroupDeleting, GroupState, MemberLeaving};
 use broker_types::planted::{Bug, planted};
 use broker_types::{CoordinatorKind, ErrorCode, GroupId, LeaderEpoch, MemberId, MonoTime, Observation, Offset};
@@ -52,7 +53,7 @@ use rand_core::Rng;
 use state::consumer_group::Consumers;
 use state::streams_group::Streams;
 use state::{Group, with_roster};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use timers::Timer;
 
 /// An event for the coordinator.
@@ -99,20 +100,20 @@ pub struct GroupCoordinator {
     image: MetadataImage,
     rng: ChaCha8Rng,
     /// All classic groups that have a protocol type. Others only have offsets.
-    classic: BTreeMap<GroupId, ClassicGroup>,
+    classic: LeanMap<GroupId, ClassicGroup>,
     /// The number of members in `classic`.
     classic_members: usize,
     timers: Timers<Timer>,
     /// KIP-848 groups whose epoch record has the hash of their topics as they are now.
-    has_current_metadata: BTreeSet<GroupId>,
+    has_current_metadata: LeanSet<GroupId>,
     /// The offset in the metadata log at which the newest topic was created, or a later one.
     topics_created_at: i64,
     /// Regular expressions that are still being matched, in the order of their next turns.
     resolutions: VecDeque<consumer::Resolution>,
     /// At most one for each share group.
-    jobs: BTreeMap<GroupId, share::Job>,
+    jobs: LeanMap<GroupId, share::Job>,
     /// Streams groups with members.
-    streams: BTreeMap<GroupId, streams::Live>,
+    streams: LeanMap<GroupId, streams::Live>,
 }
 
 impl GroupCoordinator {
@@ -132,14 +133,14 @@ impl GroupCoordinator {
             config,
             image,
             rng,
-            classic: BTreeMap::new(),
+            classic: LeanMap::new(),
             classic_members: 0,
             timers: Timers::default(),
-            has_current_metadata: BTreeSet::new(),
+            has_current_metadata: LeanSet::new(),
             topics_created_at,
             resolutions: VecDeque::new(),
-            jobs: BTreeMap::new(),
-            streams: BTreeMap::new(),
+            jobs: LeanMap::new(),
+            streams: LeanMap::new(),
         }
     }
 }

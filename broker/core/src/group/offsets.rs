@@ -8,7 +8,7 @@ use super::timers::Timer;
 use super::{GroupCoordinator, Now, Output};
 use crate::coordinator::Call;
 use crate::metadata::MetadataImage;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::OffsetCommitted;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, Mark, Observation, Offset, TopicId, TopicIdPartition, TopicName, WallTime};
@@ -16,7 +16,6 @@ use broker_wire::messages::groups::*;
 use broker_wire::records::groups::{GroupRecord, OffsetCommitValue};
 use broker_wire::{Request, Response};
 use imbl::ordmap::DiffItem;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 impl GroupCoordinator {
@@ -175,7 +174,7 @@ impl GroupCoordinator {
             Some(topics) => Some(Some(topics)),
             None => members.map(ClassicGroup::subscribed_topics),
         };
-        let mut deleted = BTreeSet::new();
+        let mut deleted = LeanSet::new();
         let topics = body.topics.iter().map(|topic| {
             let is_subscribed =
                 subscribed.as_ref().is_some_and(|all| all.as_ref().is_none_or(|all| all.contains(&topic.name)));
@@ -215,12 +214,12 @@ impl GroupCoordinator {
             return;
         }
         let changes = former.topic_ids().diff(self.image.topic_ids());
-        let deleted: BTreeSet<TopicName> = changes
+        let deleted: LeanSet<TopicName> = changes
             .filter_map(|change| match change {
                 DiffItem::Add(..) => None,
                 DiffItem::Remove(name, _) | DiffItem::Update { old: (name, _), .. } => Some(name.clone()),
             })
-            .lean_collect();
+            .collect();
         if deleted.is_empty() {
             return;
         }
@@ -228,7 +227,7 @@ impl GroupCoordinator {
         let groups = self.log.latest().groups().iter();
         let records = groups.flat_map(|(name, group)| {
             let gone = group.partitions().filter(|(topic, _)| deleted.contains(topic));
-            deletion(now, name, group, &gone.cloned().lean_collect())
+            deletion(now, name, group, &gone.cloned().collect())
         });
         let records = records.collect();
         self.write(records, Vec::new(), out);
@@ -265,7 +264,7 @@ impl GroupCoordinator {
 
 /// The records that delete offsets but keep their group. A group that has nothing else gets a record of its own, because in Kafka
 /// it exists until it is deleted or expires.
-fn deletion(now: Now, name: &GroupId, group: &Group, deleted: &BTreeSet<(TopicName, i32)>) -> Vec<GroupRecord> {
+fn deletion(now: Now, name: &GroupId, group: &Group, deleted: &LeanSet<(TopicName, i32)>) -> Vec<GroupRecord> {
     let mut records: Vec<_> = deleted.iter().map(|(topic, partition)| tombstone(name, topic, *partition)).collect();
     if !deleted.is_empty() && group.epoch().is_none() && group.offsets.keys().all(|key| deleted.contains(key)) {
         records
@@ -363,7 +362,7 @@ fn fetch_topic(group: Option<&Group>, image: &MetadataImage, asked: &OffsetFetch
 
 /// From version 10, topics are identified by their ids, so deleted ones cannot be described.
 fn fetch_all(group: &Group, image: &MetadataImage, version: i16) -> Vec<OffsetFetchTopicResult> {
-    let mut topics: BTreeMap<TopicRef, Vec<OffsetFetchPartitionResult>> = BTreeMap::new();
+    let mut topics: LeanMap<TopicRef, Vec<OffsetFetchPartitionResult>> = LeanMap::new();
     for ((name, partition), offset) in &group.offsets {
         let topic = match image.topic_by_name(name) {
             Some(topic) if is_of_former_topic(offset, Some(topic.id)) => continue,

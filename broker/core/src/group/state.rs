@@ -10,7 +10,7 @@ pub(super) mod streams_group;
 
 use super::roster::{Protocol, Roster};
 use crate::coordinator::{Batch, Replay, Transactional};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_types::observation::{CoordinatorFact, StoredOffset};
 use broker_types::{GroupId, MemberId, Observation, ProducerId, TopicName, TopicPartition};
 use broker_wire::records::groups::{GroupMetadataValue, GroupRecord, OffsetCommitValue};
@@ -18,7 +18,6 @@ use consumer_group::{ConsumerGroup, Consumers};
 use imbl::{OrdMap, OrdSet};
 use pending::{Key, PendingOffsets};
 use share_group::{ShareGroup, Sharers};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use streams_group::{Streams, StreamsGroup};
 
@@ -116,17 +115,9 @@ impl Group {
     }
 
     /// The topics whose offsets are in use. `None` for a classic group.
-    pub(super) fn subscribed_topics(&self) -> Option<BTreeSet<TopicName>> {
+    pub(super) fn subscribed_topics(&self) -> Option<LeanSet<TopicName>> {
         let Some(group) = self.streams() else { return self.consumer().map(ConsumerGroup::subscribed_topics) };
-        Some(
-            group
-                .own
-                .subtopologies()
-                .filter(|_| group.size() > 0)
-                .flat_map(|part| part.inputs())
-                .cloned()
-                .lean_collect(),
-        )
+        Some(group.own.subtopologies().filter(|_| group.size() > 0).flat_map(|part| part.inputs()).cloned().collect())
     }
 
     /// The generation or group epoch.
@@ -135,9 +126,9 @@ impl Group {
     }
 
     /// The members of any protocol.
-    pub(super) fn member_ids(&self) -> BTreeSet<MemberId> {
-        with_roster!(self, |roster| roster.member_ids().cloned().lean_collect()).unwrap_or_else(|| {
-            self.classic.iter().flat_map(|value| &value.members).map(|member| member.member.clone()).lean_collect()
+    pub(super) fn member_ids(&self) -> LeanSet<MemberId> {
+        with_roster!(self, |roster| roster.member_ids().cloned().collect()).unwrap_or_else(|| {
+            self.classic.iter().flat_map(|value| &value.members).map(|member| member.member.clone()).collect()
         })
     }
 }

@@ -12,12 +12,12 @@
 //! make a retry look new.
 
 use super::LogOffsets;
+use broker_types::lean::LeanMap;
 use broker_types::planted::{Bug, planted};
 use broker_types::{
     AbortedTransaction, BatchSummary, EndTransactionMarker, ErrorCode, LeaderEpoch, MonoTime, Offset, ProducerEpoch,
     ProducerId, ProducerStamp, increment_sequence,
 };
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The number of batches kept per producer: as many as an idempotent producer may have in flight.
@@ -198,12 +198,12 @@ impl ProducerEntry {
 /// All producers of one log, as of the log's end.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct ProducerState {
-    producers: BTreeMap<ProducerId, ProducerEntry>,
+    producers: LeanMap<ProducerId, ProducerEntry>,
     /// Open transactions, by first offset.
-    open: BTreeMap<Offset, ProducerId>,
+    open: LeanMap<Offset, ProducerId>,
     /// Transactions whose end marker is not committed yet: first offset and offset of the marker. They still limit the last
     /// stable offset. Otherwise a reader could see a transaction whose end may yet be lost.
-    ended: BTreeMap<Offset, Offset>,
+    ended: LeanMap<Offset, Offset>,
     /// No batch at or after this offset has changed the state. The entries cannot show that: a snapshot does not contain the
     /// offsets of markers, and producers expire.
     end: Offset,

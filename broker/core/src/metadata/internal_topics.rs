@@ -75,10 +75,11 @@ impl MetadataImage {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeMap;
 
     #[test]
     fn a_list_of_segments_with_the_defaults_of_other_topics_lacks_its_syncs() {
-        let (image, file) = (MetadataImage::new(), std::collections::BTreeMap::new());
+        let (image, file) = (MetadataImage::new(), BTreeMap::new());
         let defaults = TopicConfigs::of_broker(&image, broker_types::NodeId(1), &file);
         assert_eq!(missing_settings(TopicName::REMOTE_METADATA, defaults), ["flush.messages=1"]);
         assert!(missing_settings("orders", defaults).is_empty());

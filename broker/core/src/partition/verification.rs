@@ -7,8 +7,8 @@
 //! 2. The driver asks the coordinator whether the transaction is open, and sends the batch again with the [`Verification`].
 //! 3. The leader appends the batch. It refuses the batch if the log got another batch or marker of this producer in the meantime.
 
+use broker_types::lean::LeanMap;
 use broker_types::{BatchSummary, ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId, ProducerStamp};
-use std::collections::BTreeMap;
 
 /// The largest number of open questions. The oldest ones are dropped, because some clients never send their batch again.
 const MAX_WAITING: usize = 100_000;
@@ -33,9 +33,9 @@ pub struct TransactionalWrite {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Verifications {
     last: u64,
-    waiting: BTreeMap<ProducerId, Waiting>,
+    waiting: LeanMap<ProducerId, Waiting>,
     /// The producers in `waiting`, by the number of their question.
-    by_age: BTreeMap<u64, ProducerId>,
+    by_age: LeanMap<u64, ProducerId>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]

@@ -16,7 +16,7 @@
 
 use super::follower::FetchState;
 use super::{Output, PeerResponse, Raft, ReplicaKey, Request, Response, SendId, VoteRequest, retry_backoff};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{QuorumDiskReplaced, QuorumRejoined};
 use broker_types::{DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, OffsetAndEpoch};
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ pub struct KnownDisks {
 pub(super) struct Disks {
     known: KnownDisks,
     /// The other voters. Empty on a replica that does not track disks.
-    peers: BTreeMap<NodeId, Peer>,
+    peers: LeanMap<NodeId, Peer>,
     /// The first high watermark that the leader of an epoch sent to this replaced voter.
     goal: Option<OffsetAndEpoch>,
 }
@@ -80,7 +80,7 @@ impl Raft {
     pub fn tracking_disks(mut self, known: KnownDisks) -> Raft {
         let introduction = Some(FetchState::Ready { at: MonoTime(0), failures: 0 });
         let others = self.config.voters.ids().filter(|id| self.config.is_voter() && *id != self.config.node);
-        let peers = others.map(|id| (id, Peer { introduction, epoch: None, log_end: None })).lean_collect();
+        let peers = others.map(|id| (id, Peer { introduction, epoch: None, log_end: None })).collect();
         self.disks = Disks { known, peers, goal: None };
         self
     }

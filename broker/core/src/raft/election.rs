@@ -7,11 +7,10 @@ use super::{
     RaftConfig, ReplicaKey, Request, RequestId, Response, Role, SendId, Shutdown, VoteRequest, VoteResponse, below,
     jittered, retry_backoff,
 };
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{QuorumCandidate, QuorumEpoch, QuorumProspective, QuorumResigned, QuorumVote};
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation};
 use rand_chacha::ChaCha8Rng;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The role without a leader.
@@ -27,7 +26,7 @@ pub(super) struct Unattached {
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Nominee {
     /// One per voter, this node included.
-    ballots: BTreeMap<NodeId, Ballot>,
+    ballots: LeanMap<NodeId, Ballot>,
     /// When the election is given up. Moves forward once a majority has refused.
     deadline: MonoTime,
     /// Whether a majority has refused.
@@ -58,7 +57,7 @@ pub(super) struct Resigned {
     /// When it takes part in elections again.
     deadline: MonoTime,
     /// The voters that have not acknowledged EndQuorumEpoch.
-    unacknowledged: BTreeMap<NodeId, Ballot>,
+    unacknowledged: LeanMap<NodeId, Ballot>,
     /// All other voters, the longest log first.
     successors: Vec<ReplicaKey>,
 }
@@ -76,7 +75,7 @@ impl Nominee {
     fn new(config: &RaftConfig, own: Ballot, now: MonoTime, rng: &mut ChaCha8Rng) -> Self {
         let ballot = |id| if id == config.node { own } else { Ballot::Due { at: now, failures: 0 } };
         Nominee {
-            ballots: config.voters.ids().map(|id| (id, ballot(id))).lean_collect(),
+            ballots: config.voters.ids().map(|id| (id, ballot(id))).collect(),
             deadline: now + jittered(rng, config.election_timeout),
             refused: false,
         }
@@ -101,10 +100,7 @@ impl Resigned {
     fn new(config: &RaftConfig, successors: Vec<ReplicaKey>, now: MonoTime, rng: &mut ChaCha8Rng) -> Self {
         Resigned {
             deadline: now + jittered(rng, config.election_timeout),
-            unacknowledged: successors
-                .iter()
-                .map(|voter| (voter.id, Ballot::Due { at: now, failures: 0 }))
-                .lean_collect(),
+            unacknowledged: successors.iter().map(|voter| (voter.id, Ballot::Due { at: now, failures: 0 })).collect(),
             successors,
         }
     }
@@ -118,13 +114,13 @@ impl Resigned {
     }
 }
 
-fn next_due(ballots: &BTreeMap<NodeId, Ballot>) -> MonoTime {
+fn next_due(ballots: &LeanMap<NodeId, Ballot>) -> MonoTime {
     let due = |ballot: &Ballot| if let Ballot::Due { at, .. } = ballot { Some(*at) } else { None };
     ballots.values().filter_map(due).min().unwrap_or(MonoTime::NEVER)
 }
 
 /// The voters whose request is due, each with its number of failures.
-fn due_now(ballots: &BTreeMap<NodeId, Ballot>, now: MonoTime) -> Vec<(NodeId, u32)> {
+fn due_now(ballots: &LeanMap<NodeId, Ballot>, now: MonoTime) -> Vec<(NodeId, u32)> {
     let due = |(id, ballot): (&NodeId, &Ballot)| match ballot {
         Ballot::Due { at, failures } if *at <= now => Some((*id, *failures)),
         _ => None,
@@ -235,7 +231,7 @@ impl Raft {
             return;
         }
         let due = due_now(&nominee.ballots, now);
-        let keys: BTreeMap<NodeId, ReplicaKey> = self.config.voters.keys().map(|key| (key.id, key)).lean_collect();
+        let keys: LeanMap<NodeId, ReplicaKey> = self.config.voters.keys().map(|key| (key.id, key)).collect();
         for (to, failures) in due {
             let request = VoteRequest {
                 candidate: self.config.replica(),

@@ -6,13 +6,13 @@ use super::{
     ProposedBatch, Raft, RaftConfig, ReplicaDescription, ReplicaKey, Reply, Request, RequestId, Response, Role, SendId,
     retry_backoff,
 };
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::observation::QuorumLeader;
 use broker_types::planted::{Bug, planted};
 use broker_types::{
     DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole,
 };
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 #[derive(Clone, PartialEq, Debug)]
@@ -22,9 +22,9 @@ pub(super) struct Leader {
     /// Offset of the epoch's first record, LeaderChange. The high watermark does not move until it can pass this
     /// record.
     epoch_start: Offset,
-    voters: BTreeMap<NodeId, VoterProgress>,
+    voters: LeanMap<NodeId, VoterProgress>,
     /// Replicas that fetch without being voters. At most `max_observers`.
-    observers: BTreeMap<ReplicaKey, Progress>,
+    observers: LeanMap<ReplicaKey, Progress>,
     /// Fetches that wait for records or for a new high watermark, oldest first. At most one of each replica, and at
     /// most `max_parked_fetches`.
     parked: VecDeque<ParkedFetch>,
@@ -114,8 +114,8 @@ impl Leader {
         Leader {
             since: now,
             epoch_start,
-            voters: others.map(|key| (key.id, voter(key))).lean_collect(),
-            observers: BTreeMap::new(),
+            voters: others.map(|key| (key.id, voter(key))).collect(),
+            observers: LeanMap::new(),
             parked: VecDeque::new(),
             sent_high_watermark: high_watermark,
         }

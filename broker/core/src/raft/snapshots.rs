@@ -3,8 +3,8 @@
 //! Every node decides for itself. The log starts at offset 0 or at the end of a snapshot that the node has, so that it can always
 //! rebuild its metadata, and give it to a replica that is behind (KAFKA-14238).
 
+use broker_types::lean::LeanMap;
 use broker_types::{MonoTime, Offset, OffsetAndEpoch, WallTime};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long a snapshot stays for a replica that has to copy it. Kafka looks for expired snapshots at this interval.
@@ -41,14 +41,14 @@ pub struct Snapshots {
     /// The bytes that were replayed since the last snapshot was begun, and when that was.
     since: (u64, MonoTime),
     /// The ends of the snapshots that replicas must copy, and until when they stay.
-    offered: BTreeMap<Offset, MonoTime>,
+    offered: LeanMap<Offset, MonoTime>,
 }
 
 impl Snapshots {
     /// `stored` must be in order.
     #[must_use]
     pub fn new(config: SnapshotConfig, stored: Vec<StoredSnapshot>, now: MonoTime) -> Self {
-        Snapshots { config, stored, since: (0, now), offered: BTreeMap::new() }
+        Snapshots { config, stored, since: (0, now), offered: LeanMap::new() }
     }
 
     /// Counts a committed batch.

@@ -5,9 +5,8 @@
 //! may observe but not vote (KIP-853). Otherwise a voter that lost its log could help to elect a leader without all
 //! committed records.
 
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_types::{DirectoryId, NodeId};
-use std::collections::BTreeMap;
 use std::fmt;
 
 /// One replica of the metadata log: a node and its disk.
@@ -30,14 +29,14 @@ impl fmt::Debug for ReplicaKey {
 /// The voters of the quorum. Never empty.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct VoterSet {
-    voters: BTreeMap<NodeId, Option<DirectoryId>>,
+    voters: LeanMap<NodeId, Option<DirectoryId>>,
 }
 
 impl VoterSet {
     /// A set of these voters; `None` if there are none.
     #[must_use]
     pub fn new(voters: impl IntoIterator<Item = (NodeId, Option<DirectoryId>)>) -> Option<Self> {
-        let voters: BTreeMap<_, _> = voters.into_iter().lean_collect();
+        let voters: LeanMap<_, _> = voters.into_iter().collect();
         if voters.is_empty() { None } else { Some(VoterSet { voters }) }
     }
 

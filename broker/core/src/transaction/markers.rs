@@ -6,12 +6,12 @@
 use super::state::{completed, is_decided};
 use super::timeouts::Timer;
 use super::{Action, Now, Output, TransactionCoordinator};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, ProducerId, TopicPartition, TransactionState, TransactionalId};
 use broker_wire::messages::transactions::{TxnMarker, WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use broker_wire::records::transactions::{TransactionLogValue, TransactionPartitions};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 /// The pause before a marker or a record is written again.
@@ -35,10 +35,10 @@ type Marker = (TransactionalId, TopicPartition);
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Markers {
     /// The partitions of decided transactions that have no marker yet.
-    missing: BTreeMap<TransactionalId, BTreeSet<TopicPartition>>,
+    missing: LeanMap<TransactionalId, LeanSet<TopicPartition>>,
     /// Markers to send, by the leader of the partition.
-    queues: BTreeMap<BrokerId, VecDeque<Marker>>,
-    in_flight: BTreeMap<BrokerId, (MarkersId, Vec<Marker>)>,
+    queues: LeanMap<BrokerId, VecDeque<Marker>>,
+    in_flight: LeanMap<BrokerId, (MarkersId, Vec<Marker>)>,
     /// The number of requests so far.
     requests: u64,
 }
@@ -55,7 +55,7 @@ impl Markers {
     }
 
     fn are_written(&self, name: &TransactionalId) -> bool {
-        self.missing.get(name).is_some_and(BTreeSet::is_empty)
+        self.missing.get(name).is_some_and(LeanSet::is_empty)
     }
 
     pub(super) fn check(&self, name: &TransactionalId, value: &TransactionLogValue) {
@@ -76,7 +76,7 @@ impl TransactionCoordinator {
             let name = &topic.topic;
             topic.partitions.iter().map(|partition| TopicPartition { topic: name.clone(), partition: *partition })
         });
-        let missing: BTreeSet<_> = partitions.lean_collect();
+        let missing: LeanSet<_> = partitions.collect();
         self.markers.missing.insert(name.clone(), missing.clone());
         for partition in missing {
             self.enqueue_marker(now, name.clone(), partition);
@@ -129,7 +129,7 @@ impl TransactionCoordinator {
     }
 
     fn markers_request(&self, sent: &[Marker]) -> WriteTxnMarkersRequest {
-        let mut by_name: BTreeMap<&TransactionalId, Vec<TransactionPartitions>> = BTreeMap::new();
+        let mut by_name: LeanMap<&TransactionalId, Vec<TransactionPartitions>> = LeanMap::new();
         for (name, TopicPartition { topic, partition }) in sent {
             let topics = by_name.entry(name).or_default();
             match topics.iter_mut().find(|known| known.topic == *topic) {
@@ -206,7 +206,7 @@ impl TransactionCoordinator {
     }
 }
 
-fn by_partition(response: &WriteTxnMarkersResponse) -> BTreeMap<(ProducerId, TopicPartition), ErrorCode> {
+fn by_partition(response: &WriteTxnMarkersResponse) -> LeanMap<(ProducerId, TopicPartition), ErrorCode> {
     let topics =
         response.markers.iter().flat_map(|marker| marker.topics.iter().map(|topic| (marker.producer_id, topic)));
     let all = topics.flat_map(|(producer, topic)| {
@@ -215,5 +215,5 @@ fn by_partition(response: &WriteTxnMarkersResponse) -> BTreeMap<(ProducerId, Top
             ((producer, partition), one.error)
         })
     });
-    all.lean_collect()
+    all.collect()
 }

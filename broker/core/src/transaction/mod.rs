@@ -54,6 +54,7 @@ pub use state::Transactions;
 use crate::coordinator::{self, Coordinated, Machine, Parked, Runtime, Timers, after_append};
 use crate::metadata::MetadataImage;
 use additions::Addition;
+use broker_types::lean::LeanMap;
 use broker_types::observation::TransactionChanged;
 use broker_types::{
     BrokerId, CoordinatorKind, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset, ProducerId, TopicIdPartition,
@@ -66,7 +67,7 @@ use broker_wire::{Request, Response};
 use markers::Markers;
 use refusal::Refusal;
 use state::Identity;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use timeouts::Timer;
 
@@ -126,13 +127,13 @@ pub struct TransactionCoordinator {
     image: MetadataImage,
     /// Producers that called InitProducerId to continue, with the identities that they had before. Their next call may be a retry.
     /// As in Kafka, the next coordinator does not know them.
-    retries: BTreeMap<TransactionalId, Identity>,
+    retries: LeanMap<TransactionalId, Identity>,
     /// When open transactions time out.
-    deadlines: BTreeMap<TransactionalId, MonoTime>,
+    deadlines: LeanMap<TransactionalId, MonoTime>,
     markers: Markers,
     timers: Timers<Timer>,
     /// Requests to add partitions, which wait until nothing else happens to the transactional id.
-    additions: BTreeMap<TransactionalId, Vec<Addition>>,
+    additions: LeanMap<TransactionalId, Vec<Addition>>,
     /// A producer id that is not used yet.
     spare: Option<ProducerId>,
     is_allocating: bool,
@@ -155,11 +156,11 @@ impl TransactionCoordinator {
             config,
             has_started: false,
             image,
-            retries: BTreeMap::new(),
-            deadlines: BTreeMap::new(),
+            retries: LeanMap::new(),
+            deadlines: LeanMap::new(),
             markers: Markers::default(),
             timers: Timers::default(),
-            additions: BTreeMap::new(),
+            additions: LeanMap::new(),
             spare: None,
             is_allocating: false,
             unassigned: VecDeque::new(),

@@ -4,7 +4,7 @@ use super::kafka_keys::{AUTHORIZER, INTER_BROKER_PROTOCOL};
 use super::{ConfigError, Endpoint, KafkaKey, refuse};
 use broker_core::authorizer::Authorizer;
 use broker_security::{ClientSettings, ListenerSettings, Mechanism, Protocol, ScramKeys, SettingError};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanCollect, LeanMap};
 use broker_wire::records::metadata::UserScramCredentialRecord;
 use std::collections::BTreeMap;
 
@@ -21,8 +21,8 @@ type Properties = BTreeMap<String, String>;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SecurityConfig {
     /// By normalized name.
-    protocols: BTreeMap<String, Protocol>,
-    served: BTreeMap<String, ListenerSettings>,
+    protocols: LeanMap<String, Protocol>,
+    served: LeanMap<String, ListenerSettings>,
     pub(crate) to_brokers: ClientSettings,
     pub(crate) to_controllers: ClientSettings,
     pub(crate) authorizer: Option<Authorizer>,
@@ -122,7 +122,7 @@ fn value<'a>(properties: &'a Properties, listener: &str, key: &str) -> Option<&'
 }
 
 /// Refuses a setting for one listener that no listener would read: a typo must not leave it unprotected.
-fn check_prefixes(properties: &Properties, protocols: &BTreeMap<String, Protocol>) -> Result<(), ConfigError> {
+fn check_prefixes(properties: &Properties, protocols: &LeanMap<String, Protocol>) -> Result<(), ConfigError> {
     for (name, value) in properties.iter().filter(|(name, _)| name.starts_with("listener.name.")) {
         let Some(key) = KafkaKey::find(name).filter(|key| key.is_for_security() && !key.is_default(value)) else {
             continue;
@@ -170,7 +170,7 @@ fn authorizer(properties: &Properties) -> Result<Option<Authorizer>, ConfigError
 fn protocols<'a>(
     listeners: impl Iterator<Item = &'a str>,
     properties: &Properties,
-) -> Result<BTreeMap<String, Protocol>, ConfigError> {
+) -> Result<LeanMap<String, Protocol>, ConfigError> {
     let mut map = parse_map(properties.get(PROTOCOL_MAP).map_or("", String::as_str))?;
     let secures_any = map.iter().any(|(name, protocol)| *protocol != Protocol::Plaintext && name != protocol.name());
     for name in listeners {
@@ -189,8 +189,8 @@ fn normalized(name: &str) -> String {
     name.trim().to_ascii_uppercase()
 }
 
-fn parse_map(text: &str) -> Result<BTreeMap<String, Protocol>, ConfigError> {
-    let mut map = BTreeMap::new();
+fn parse_map(text: &str) -> Result<LeanMap<String, Protocol>, ConfigError> {
+    let mut map = LeanMap::new();
     for entry in text.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
         let parsed = entry.split_once(':').and_then(|(name, protocol)| Some((name, Protocol::named(protocol)?)));
         let Some((name, protocol)) = parsed else {

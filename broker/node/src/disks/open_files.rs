@@ -5,10 +5,9 @@
 
 use super::{later, then};
 use broker_env::{Completion, DirEntry, Disk, DiskSpace, File, OpenMode, SharedEnv};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use bytes::Bytes;
 use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -32,8 +31,8 @@ struct Budget {
 
 #[derive(Default)]
 struct Table {
-    entries: BTreeMap<u64, Entry>,
-    by_path: BTreeSet<(PathBuf, u64)>,
+    entries: LeanMap<u64, Entry>,
+    by_path: LeanSet<(PathBuf, u64)>,
     open: usize,
     /// Grows with each use. It also numbers the entries.
     clock: u64,

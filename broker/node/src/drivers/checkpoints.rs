@@ -5,6 +5,7 @@
 
 use crate::node::Node;
 use crate::storage::{LogDir, LogDirContents, StorageError};
+use broker_types::lean::LeanMap;
 use broker_types::{Offset, TopicPartition};
 use std::collections::BTreeMap;
 use std::io;
@@ -49,7 +50,7 @@ impl Checkpoints {
         let (requests, inbox) = mpsc::channel(QUEUE);
         let checkpoints = Checkpoints { root: dir.root().to_owned(), requests };
         let file = |offsets: &BTreeMap<TopicPartition, Offset>| File { offsets: offsets.clone(), is_changed: false };
-        let files = BTreeMap::from([
+        let files = LeanMap::from([
             (OffsetFile::RecoveryPoints, file(&found.recovery_points)),
             (OffsetFile::HighWatermarks, file(&found.high_watermarks)),
             (OffsetFile::LogStarts, file(&found.log_starts)),
@@ -105,7 +106,7 @@ impl Checkpoints {
 struct Writer {
     node: Arc<Node>,
     dir: LogDir,
-    files: BTreeMap<OffsetFile, File>,
+    files: LeanMap<OffsetFile, File>,
 }
 
 struct File {

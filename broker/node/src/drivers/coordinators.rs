@@ -14,7 +14,7 @@ use broker_core::coordinator::{Batch, Input, Machine, Now, Output, RequestId, Tr
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{AppendOrigin, Leadership, TransactionalWrite};
 use broker_env::watch;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_types::{
     CoordinatorKind, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset, ProducerId, TopicId, TopicIdPartition,
     TopicName,
@@ -24,7 +24,7 @@ use broker_wire::records::RecordError;
 use broker_wire::records::control::ControlRecord;
 use broker_wire::{Request, Response};
 use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -77,7 +77,7 @@ pub(super) async fn run<M: Driven>(node: Arc<Node>, partitions: LocalPartitions)
         }
         // The channel closes without a stop if the runtime drops the quorum's task first.
         if let First::Left(_) | First::Right(Err(_)) = race(stopping.wait_for(|stop| *stop), metadata.changed()).await {
-            return M::mailboxes(&node).replace(BTreeMap::new());
+            return M::mailboxes(&node).replace(LeanMap::new());
         }
     }
 }
@@ -92,7 +92,7 @@ fn start_all<M: Driven>(node: &Arc<Node>, partitions: &LocalPartitions, all: Vec
         node.env.go(M::NAME, task.run());
         (partition, tx)
     });
-    M::mailboxes(node).replace(started.lean_collect());
+    M::mailboxes(node).replace(started.collect());
 }
 
 /// The task of one partition.
@@ -186,10 +186,10 @@ struct Active<M: Driven> {
     /// The metadata that the machine has.
     image: Arc<MetadataImage>,
     next_request: u64,
-    replies: BTreeMap<RequestId, oneshot::Sender<Response>>,
+    replies: LeanMap<RequestId, oneshot::Sender<Response>>,
     proposed: VecDeque<Batch<M::Record>>,
     /// Producers whose transactions the transaction coordinator has confirmed.
-    confirmed: BTreeMap<ProducerId, TransactionalWrite>,
+    confirmed: LeanMap<ProducerId, TransactionalWrite>,
     /// The machine's size as the node's counters include it, unless it has changed since.
     counted: (i64, i64),
     has_changed: bool,
@@ -217,9 +217,9 @@ impl<M: Driven> Active<M> {
             epoch: leads.epoch,
             image,
             next_request: 0,
-            replies: BTreeMap::new(),
+            replies: LeanMap::new(),
             proposed: VecDeque::new(),
-            confirmed: BTreeMap::new(),
+            confirmed: LeanMap::new(),
             counted: (0, 0),
             has_changed: false,
             rebalances: Rebalances::default(),

@@ -12,11 +12,10 @@ use crate::storage::{FileSlice, read_slices};
 use broker_core::partition::{Acks, AppendOrigin, Leadership, OffsetRequest, TransactionalWrite};
 use broker_core::share::leader::{LogBatch, LogRead};
 use broker_env::watch;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, Offset, TopicIdPartition};
 use broker_wire::record_batch::{RecordBatch, split_fetched_batches};
 use bytes::Bytes;
-use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -69,7 +68,7 @@ impl LocalPartitions {
     ) -> Result<Offset, ErrorCode> {
         let produce = Produce {
             batches: vec![(partition, batch)],
-            errors_before: BTreeMap::new(),
+            errors_before: LeanMap::new(),
             acks: Acks::Leader,
             origin,
             transaction: transaction.map(|write| vec![write]),
@@ -112,11 +111,11 @@ impl LocalPartitions {
             }
             (None, None) => (bytes_of(&slices).await?, Vec::new()),
         };
-        let aborted: BTreeMap<_, _> = aborted
+        let aborted: LeanMap<_, _> = aborted
             .iter()
             .filter(|_| read.read_committed)
             .map(|span| ((span.producer, span.first), span.marker))
-            .lean_collect();
+            .collect();
         // The checksums are verified, because a damaged header would make the group skip records.
         let batches =
             split_fetched_batches(bytes.clone()).map_err(|_| ErrorCode::CorruptMessage)?.into_iter().map(|batch| {

@@ -3,10 +3,10 @@
 use super::channel::Channel;
 use crate::mailbox::peers::PeerRequest;
 use crate::node::Node;
+use broker_types::lean::LeanMap;
 use broker_types::{BrokerId, ErrorCode};
 use broker_wire::Response;
 use broker_wire::messages::ApiKey;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{Semaphore, mpsc};
 
@@ -22,7 +22,7 @@ struct Peer {
 }
 
 pub(crate) async fn run(node: Arc<Node>, mut inbox: mpsc::Receiver<PeerRequest>) {
-    let mut peers: BTreeMap<(BrokerId, ApiKey), Arc<Peer>> = BTreeMap::new();
+    let mut peers: LeanMap<(BrokerId, ApiKey), Arc<Peer>> = LeanMap::new();
     while let Some(request) = inbox.recv().await {
         let new = || Arc::new(Peer { id: request.to, idle: Mutex::default(), slots: Semaphore::new(MAX_CONNECTIONS) });
         let (peer, node) =

@@ -1,12 +1,12 @@
 //! Counts completed rebalances for the metrics.
 
+use broker_types::lean::LeanMap;
 use broker_types::observation::GroupChanged;
 use broker_types::{GroupId, GroupState, Observation};
-use std::collections::BTreeMap;
 
 /// The epoch in which each group of one coordinator was last stable.
 #[derive(Default)]
-pub(super) struct Rebalances(BTreeMap<GroupId, i32>);
+pub(super) struct Rebalances(LeanMap<GroupId, i32>);
 
 impl Rebalances {
     /// Returns the number of rebalances that one step completed. A group is also reported as stable when it is loaded, and

@@ -10,10 +10,10 @@ use crate::race::{first_of, race};
 use broker_core::coordinator::{Now, RequestId};
 use broker_core::metadata::MetadataImage;
 use broker_core::share::leader::{Input, Output, ShareLeader, TenureId};
+use broker_types::lean::LeanMap;
 use broker_types::{MonoTime, TopicIdPartition};
 use broker_wire::messages::share::ShareFetchResponse;
 use bytes::Bytes;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::sync::{mpsc, oneshot};
@@ -27,7 +27,7 @@ enum Event {
 
 struct Waiting {
     reply: oneshot::Sender<ShareFetchResponse>,
-    records: BTreeMap<TopicIdPartition, Bytes>,
+    records: LeanMap<TopicIdPartition, Bytes>,
 }
 
 struct Driver {
@@ -37,9 +37,9 @@ struct Driver {
     /// The metadata that the machine has.
     image: Arc<MetadataImage>,
     next_request: u64,
-    waiting: BTreeMap<RequestId, Waiting>,
+    waiting: LeanMap<RequestId, Waiting>,
     /// Each task ends when its sender is dropped.
-    watchers: BTreeMap<TenureId, oneshot::Sender<()>>,
+    watchers: LeanMap<TenureId, oneshot::Sender<()>>,
     checks: Checks,
 }
 
@@ -58,8 +58,8 @@ pub(crate) async fn run(node: Arc<Node>, partitions: LocalPartitions, mut inbox:
         machine,
         image,
         next_request: 0,
-        waiting: BTreeMap::new(),
-        watchers: BTreeMap::new(),
+        waiting: LeanMap::new(),
+        watchers: LeanMap::new(),
         checks: Checks::default(),
     };
     loop {
@@ -75,7 +75,7 @@ pub(crate) async fn run(node: Arc<Node>, partitions: LocalPartitions, mut inbox:
             Event::Message(ShareMessage::Input(input, bytes)) => (input, bytes),
             Event::Message(ShareMessage::Request(request, reply)) => {
                 driver.next_request += 1;
-                driver.waiting.insert(RequestId(driver.next_request), Waiting { reply, records: BTreeMap::new() });
+                driver.waiting.insert(RequestId(driver.next_request), Waiting { reply, records: LeanMap::new() });
                 (Input::Request(RequestId(driver.next_request), request), Bytes::new())
             }
         };

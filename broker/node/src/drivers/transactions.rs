@@ -11,6 +11,7 @@ use broker_core::coordinator::Client;
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{Acks, AppendOrigin, Leadership};
 use broker_core::transaction::{self, Action, Event, TransactionCoordinator};
+use broker_types::lean::LeanMap;
 use broker_types::{
     CoordinatorKind, EndTransactionMarker, ErrorCode, LeaderEpoch, Offset, ProducerStamp, TopicIdPartition,
 };
@@ -25,7 +26,6 @@ use broker_wire::records::control::ControlRecord;
 use broker_wire::records::transactions::TransactionRecord;
 use broker_wire::{Request, Response};
 use bytes::Bytes;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::sync::mpsc;
@@ -143,7 +143,7 @@ async fn write_marker(node: &Node, marker: &TxnMarker) -> Vec<ErrorCode> {
     let count = batches.len();
     let produce = Produce {
         batches,
-        errors_before: BTreeMap::new(),
+        errors_before: LeanMap::new(),
         acks: Acks::All,
         origin: AppendOrigin::Marker { version: marker.transaction_version },
         transaction: None,

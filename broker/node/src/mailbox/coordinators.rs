@@ -3,8 +3,8 @@
 use broker_core::coordinator::Client;
 use broker_core::partition::TransactionalWrite;
 use broker_types::ProducerId;
+use broker_types::lean::LeanMap;
 use broker_wire::{Request, Response};
-use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use tokio::sync::{mpsc, oneshot};
 
@@ -30,7 +30,7 @@ pub(crate) enum CoordinatorMessage<E> {
 }
 
 /// The mailboxes by partition of the coordinators' topic. Empty until the topic exists.
-pub(crate) struct Coordinators<E>(Mutex<BTreeMap<i32, mpsc::Sender<CoordinatorMessage<E>>>>);
+pub(crate) struct Coordinators<E>(Mutex<LeanMap<i32, mpsc::Sender<CoordinatorMessage<E>>>>);
 
 impl<E> Default for Coordinators<E> {
     fn default() -> Self {
@@ -39,7 +39,7 @@ impl<E> Default for Coordinators<E> {
 }
 
 impl<E> Coordinators<E> {
-    pub(crate) fn replace(&self, all: BTreeMap<i32, mpsc::Sender<CoordinatorMessage<E>>>) {
+    pub(crate) fn replace(&self, all: LeanMap<i32, mpsc::Sender<CoordinatorMessage<E>>>) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = all;
     }
 

@@ -11,13 +11,13 @@ use broker_core::partition::{
 };
 use broker_core::throttle::Traffic;
 use broker_env::watch;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{
     BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, ProducerStamp, TopicIdPartition,
     TopicPartition,
 };
 use broker_wire::messages::StrBytes;
 use broker_wire::record_batch::RecordBatch;
-use std::collections::BTreeMap;
 use tokio::sync::{mpsc, oneshot};
 
 /// The largest number of queued messages; senders wait beyond it.
@@ -79,11 +79,7 @@ pub(crate) enum ReplicaMessage {
     /// Asks for a segment to copy to the object store. Without one, `reply` is dropped.
     NextCopy { partition: TopicIdPartition, reply: oneshot::Sender<Result<remote::Source, storage::StorageError>> },
     /// Applies retention to a tiered log. Local segments go only for the copies in `readable`. `reply` can be dropped.
-    Trim {
-        partition: TopicIdPartition,
-        readable: std::collections::BTreeSet<broker_types::Uuid>,
-        reply: oneshot::Sender<Trimmed>,
-    },
+    Trim { partition: TopicIdPartition, readable: LeanSet<broker_types::Uuid>, reply: oneshot::Sender<Trimmed> },
     /// Closes all logs. Answered when everything is on disk.
     Shutdown { done: oneshot::Sender<()> },
 }
@@ -119,7 +115,7 @@ pub(crate) async fn ask<T>(
 pub(crate) struct Produce {
     pub(crate) batches: Vec<(TopicIdPartition, RecordBatch)>,
     /// See [`broker_core::partition::Produce::error_before`].
-    pub(crate) errors_before: BTreeMap<TopicIdPartition, ErrorCode>,
+    pub(crate) errors_before: LeanMap<TopicIdPartition, ErrorCode>,
     pub(crate) acks: Acks,
     pub(crate) origin: AppendOrigin,
     /// For each batch, if they belong to a transaction.

@@ -11,8 +11,8 @@ use crate::race::race;
 use broker_core::metadata::{MetadataImage, TopicConfigs};
 use broker_env::{Listener, watch};
 use broker_security::Gate;
+use broker_types::lean::LeanMap;
 use broker_wire::records::metadata::ConfigResource;
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ struct Socket {
 
 pub(crate) struct Sockets {
     node: Arc<Node>,
-    by_name: BTreeMap<String, Socket>,
+    by_name: LeanMap<String, Socket>,
     for_brokers: Arc<Admission>,
     /// Controllers keep the limits of their files, so that no change cuts off the quorum.
     for_controllers: Arc<Admission>,
@@ -48,7 +48,7 @@ impl Sockets {
         let planned = node.security.listeners();
         let mut sockets = Sockets {
             node,
-            by_name: BTreeMap::new(),
+            by_name: LeanMap::new(),
             for_brokers,
             for_controllers,
             seen: Vec::new(),
@@ -166,7 +166,7 @@ impl Sockets {
     }
 
     fn retain(&mut self, stays: impl Fn(&Socket) -> bool) {
-        for (name, _) in self.by_name.extract_if(.., |_, socket| !stays(socket)) {
+        for (name, _) in self.by_name.extract_if(|_, socket| !stays(socket)) {
             tracing::warn!(listener = name, "closed a listener");
             self.node.bound.lock().expect("never held across a panic").remove(&name);
         }

@@ -1,16 +1,16 @@
 //! AssignReplicasToDirs (KIP-858).
 
 use broker_core::controller::ControllerRequest;
+use broker_types::lean::LeanMap;
 use broker_types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, TopicId, TopicIdPartition};
 use broker_wire::messages::convert::{from_broker_epoch, from_broker_id, from_uuid, to_broker_id, to_uuid};
 use broker_wire::messages::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, assign_replicas_to_dirs_request as asked,
     assign_replicas_to_dirs_response as answered,
 };
-use std::collections::BTreeMap;
 
 /// The partitions of a message by directory and topic.
-type Nested<P> = BTreeMap<DirectoryId, BTreeMap<TopicId, Vec<P>>>;
+type Nested<P> = LeanMap<DirectoryId, LeanMap<TopicId, Vec<P>>>;
 
 pub(crate) fn to_wire(
     broker: BrokerId,

@@ -5,7 +5,7 @@ use broker_core::authorizer::AclFilter;
 use broker_core::controller::{ControllerRequest, CredentialChange, QuotaChange, Refusal};
 use broker_core::metadata::QuotaEntity;
 use broker_security::{Mechanism, ScramKeys};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_wire::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use broker_wire::messages::convert::text;
 use broker_wire::messages::create_acls_response::AclCreationResult;
@@ -18,7 +18,6 @@ use broker_wire::messages::{
 use broker_wire::records::metadata::{Acl, QuotaName, RemoveUserScramCredentialRecord, UserScramCredentialRecord};
 use broker_wire::{Request, Response};
 use bytes::Bytes;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub(crate) fn shared(text: &StrBytes) -> Arc<str> {
@@ -148,7 +147,7 @@ pub(super) fn refused(request: &Request, refusal: &Refusal) -> Option<Response> 
         Request::DeleteAcls(body) => deleted_acls(&vec![Err(refusal.clone()); body.filters.len()]),
         Request::AlterUserScramCredentials(body) => {
             let users = body.deletions.iter().map(|one| &one.name).chain(body.upsertions.iter().map(|one| &one.name));
-            let users: BTreeSet<Arc<str>> = users.map(shared).lean_collect();
+            let users: LeanSet<Arc<str>> = users.map(shared).collect();
             altered_credentials(&users.into_iter().map(|user| (user, Err(refusal.clone()))).collect::<Vec<_>>())
         }
         Request::AlterClientQuotas(body) => {

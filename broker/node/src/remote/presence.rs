@@ -3,8 +3,8 @@
 use super::store::{Object, RemoteError, Store};
 use broker_core::log::remote::RemoteSegment;
 use broker_types::Uuid;
+use broker_types::lean::LeanSet;
 use futures_util::future::try_join_all;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The most segments of one partition that are looked for at the same time.
@@ -44,7 +44,7 @@ impl Store {
     pub(crate) async fn find_all(
         &self,
         segments: Vec<Arc<RemoteSegment>>,
-        found: &mut BTreeSet<Uuid>,
+        found: &mut LeanSet<Uuid>,
     ) -> Result<(), RemoteError> {
         for some in segments.chunks(SEGMENTS_AT_ONCE) {
             let results = futures_util::future::join_all(some.iter().map(|segment| self.find(segment))).await;

@@ -2,10 +2,10 @@
 
 use broker_core::log::remote::RemoteLog;
 use broker_core::metadata::MetadataImage;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{RemoteSegmentChanged, RemoteState};
 use broker_types::{LeaderEpoch, MonoTime, Offset, TopicIdPartition, Uuid};
 use broker_wire::records::remote::RemoteRecord;
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
@@ -23,18 +23,18 @@ pub(crate) struct Catalog {
 
 #[derive(Default)]
 struct Replayed {
-    logs: BTreeMap<TopicIdPartition, RemoteLog>,
+    logs: LeanMap<TopicIdPartition, RemoteLog>,
     /// For each partition of `__remote_log_metadata`.
-    homes: BTreeMap<TopicIdPartition, Home>,
+    homes: LeanMap<TopicIdPartition, Home>,
 }
 
 #[derive(Default)]
 struct Home {
     position: Position,
     /// The partition of each listed segment, and the offset of its first record here.
-    listed: BTreeMap<Uuid, (TopicIdPartition, Offset)>,
+    listed: LeanMap<Uuid, (TopicIdPartition, Offset)>,
     /// That offset for the latest expired segment of each partition. A replica that was away finds the log start by it.
-    expired: BTreeMap<TopicIdPartition, Offset>,
+    expired: LeanMap<TopicIdPartition, Offset>,
 }
 
 impl Home {
@@ -90,7 +90,7 @@ impl Catalog {
     /// Drops what was read from a deleted `__remote_log_metadata`. No record could ever end those segments.
     pub(crate) fn drop_deleted_homes(&self, image: &MetadataImage) {
         let Replayed { logs, homes } = &mut *self.lock();
-        for (_, home) in homes.extract_if(.., |home, _| image.topic(home.topic).is_none()) {
+        for (_, home) in homes.extract_if(|home, _| image.topic(home.topic).is_none()) {
             home.listed.values().for_each(|(partition, _)| _ = logs.remove(partition));
         }
     }

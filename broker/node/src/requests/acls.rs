@@ -6,6 +6,7 @@ use crate::protocol::security_api::shared;
 use broker_core::authorizer::AclFilter;
 use broker_core::controller::Refusal;
 use broker_types::ErrorCode;
+use broker_types::lean::LeanMap;
 use broker_wire::messages::convert::text;
 use broker_wire::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use broker_wire::messages::describe_user_scram_credentials_response::{
@@ -16,7 +17,6 @@ use broker_wire::messages::{
     DescribeUserScramCredentialsResponse,
 };
 use broker_wire::{Request, Response};
-use std::collections::BTreeMap;
 
 /// Like Kafka, a node without an authorizer refuses requests about ACLs.
 pub(super) fn disabled(request: &Request) -> Response {
@@ -47,7 +47,7 @@ pub(super) fn describe(node: &Node, body: &DescribeAclsRequest) -> Response {
         return failed(ErrorCode::InvalidRequest, "the filter has an unknown number");
     }
     let image = node.image();
-    let mut by_resource: BTreeMap<_, Vec<AclDescription>> = BTreeMap::new();
+    let mut by_resource: LeanMap<_, Vec<AclDescription>> = LeanMap::new();
     for acl in image.security().acls().values().filter(|acl| filter.matches(acl)) {
         let described = AclDescription::default().with_principal(text(&acl.principal)).with_host(text(&acl.host));
         let described = described.with_operation(acl.operation).with_permission_type(acl.permission);
@@ -67,7 +67,7 @@ pub(super) fn describe(node: &Node, body: &DescribeAclsRequest) -> Response {
 pub(super) fn describe_credentials(node: &Node, body: &DescribeUserScramCredentialsRequest) -> Response {
     let image = node.image();
     let credentials = image.security().credentials();
-    let mut asked: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut asked: LeanMap<&str, usize> = LeanMap::new();
     body.users.iter().flatten().for_each(|user| *asked.entry(&user.name).or_default() += 1);
     if asked.is_empty() {
         asked.extend(credentials.keys().map(|(name, _)| (&**name, 1)));

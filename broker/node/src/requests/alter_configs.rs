@@ -8,10 +8,9 @@ use crate::node::{ListenerKind, Node};
 use crate::protocol::controller_api;
 use broker_core::controller::{AlterConfigs, ConfigOp, ControllerRequest, ControllerResponse, Refusal};
 use broker_types::ErrorCode;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_wire::records::metadata::{ConfigResource, ConfigResourceType};
 use broker_wire::{Request, Response};
-use std::collections::BTreeMap;
 
 /// Takes the resources with an invalid change out of the request. Returns the response for them.
 pub(super) async fn refuse_invalid(cx: &Context<'_>, request: &mut Request) -> Option<Response> {
@@ -24,8 +23,8 @@ pub(super) async fn refuse_invalid(cx: &Context<'_>, request: &mut Request) -> O
     };
     // The controller refuses a repeated resource, so one trial is enough.
     let of_brokers = resources.iter().filter(|one| one.resource.kind == ConfigResourceType::Broker);
-    let mut refused = BTreeMap::new();
-    for (resource, change) in of_brokers.map(|one| (&one.resource, one)).lean_collect::<BTreeMap<_, _>>() {
+    let mut refused = LeanMap::new();
+    for (resource, change) in of_brokers.map(|one| (&one.resource, one)).collect::<LeanMap<_, _>>() {
         if let Err(error) = check(cx, change).await {
             refused.insert(resource.clone(), Err(Refusal::new(ErrorCode::InvalidRequest, error.to_string())));
         }

@@ -4,12 +4,12 @@ use crate::drivers::forward::forward;
 use crate::node::Node;
 use crate::protocol::controller_api;
 use crate::security::Caller;
+use broker_types::lean::LeanSet;
 use broker_types::{CoordinatorKind, ErrorCode, TopicName};
 use broker_wire::messages::CreateTopicsRequest;
 use broker_wire::messages::convert::{from_error_code, from_topic_name, text, to_topic_name};
 use broker_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use broker_wire::{Request, Response};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
@@ -87,7 +87,7 @@ pub(crate) async fn create_topic(
 }
 
 /// Adds names to the topics that are being created. Returns those that were not, as long as there is room.
-fn begin_creating(creating: &mut BTreeSet<TopicName>, mut names: Vec<TopicName>) -> Vec<TopicName> {
+fn begin_creating(creating: &mut LeanSet<TopicName>, mut names: Vec<TopicName>) -> Vec<TopicName> {
     names.retain(|name| creating.len() < MAX_CREATING && creating.insert(name.clone()));
     names
 }
@@ -162,7 +162,7 @@ mod tests {
     #[test]
     fn a_missing_topic_is_created_once_and_only_some_at_the_same_time() {
         let names = |range: std::ops::Range<usize>| range.map(|n| TopicName::from(format!("t{n}").as_str())).collect();
-        let mut creating = BTreeSet::new();
+        let mut creating = LeanSet::new();
         assert_eq!(begin_creating(&mut creating, names(0..3)).len(), 3);
         assert_eq!(begin_creating(&mut creating, names(2..5)), names(3..5) as Vec<_>);
         assert_eq!(begin_creating(&mut creating, names(0..5)), []);

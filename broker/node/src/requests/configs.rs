@@ -6,7 +6,7 @@ use crate::node::Node;
 use broker_core::metadata::{
     ConfigSource, ConfigValue, GROUP_KEYS, MetadataImage, STORE_ID, TOPIC_KEYS, TopicConfigs, TopicKey, Values,
 };
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::Response;
 use broker_wire::messages::convert::text;
@@ -18,7 +18,6 @@ use broker_wire::messages::{
     DescribeConfigsRequest, DescribeConfigsResponse, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 use broker_wire::records::metadata::{ConfigResource, ConfigResourceType};
-use std::collections::BTreeSet;
 
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
@@ -113,8 +112,8 @@ fn broker(node: &Node, image: &MetadataImage) -> Vec<DescribeConfigsResourceResu
     ];
     let own = Config::keys();
     let set = layers.iter().filter_map(|(values, _)| *values).flat_map(|values| values.keys().map(|name| &**name));
-    let mut names: BTreeSet<&str> =
-        KafkaKey::all().iter().map(|key| key.name).chain(given.keys().map(String::as_str)).chain(set).lean_collect();
+    let mut names: LeanSet<&str> =
+        KafkaKey::all().iter().map(|key| key.name).chain(given.keys().map(String::as_str)).chain(set).collect();
     for (name, _) in dynamic_keys() {
         names.remove(name);
     }

@@ -9,6 +9,7 @@ use broker_core::authorizer::{Operation, Resource};
 use broker_core::fetch_sessions::{PartitionState, Reader, SessionEpoch};
 use broker_core::partition::Read;
 use broker_core::quota::Kind;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, ErrorCode, MonoTime, TopicIdPartition, TopicName};
 use broker_wire::Segment;
@@ -17,7 +18,6 @@ use broker_wire::messages::FetchRequest;
 use broker_wire::messages::convert::{
     from_broker_epoch, from_broker_id, from_leader_epoch, from_offset, from_topic_name, from_uuid,
 };
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The first version whose consumers can read from followers (KIP-392).
 const READS_FROM_FOLLOWERS: i16 = 11;
@@ -194,13 +194,13 @@ fn resolve_all(
     listed: &[(Key, FetchPartition)],
     may_repeat: bool,
     is_checked: bool,
-) -> (Vec<FetchPartition>, BTreeMap<usize, ErrorCode>) {
+) -> (Vec<FetchPartition>, LeanMap<usize, ErrorCode>) {
     let image = cx.node.metadata.borrow();
     let may_read = |name: &TopicName| {
         if is_checked { cx.require(Operation::Read, Resource::Topic(name.as_str())) } else { Ok(()) }
     };
-    let mut seen = (may_repeat && listed.len() > 1).then(BTreeSet::new);
-    let (mut partitions, mut refused) = (Vec::with_capacity(listed.len()), BTreeMap::new());
+    let mut seen = (may_repeat && listed.len() > 1).then(LeanSet::new);
+    let (mut partitions, mut refused) = (Vec::with_capacity(listed.len()), LeanMap::new());
     for (index, ((name, partition), wanted)) in listed.iter().enumerate() {
         let topic = match name {
             Some(name) => may_read(name).and_then(|()| resolve(&image, name, None)),

@@ -4,10 +4,10 @@ use super::Context;
 use crate::node::Node;
 use broker_core::quota::{Kind, WINDOW};
 use broker_types::ErrorCode;
+use broker_types::lean::LeanSet;
 use broker_wire::Request;
 use broker_wire::messages::Route;
 use broker_wire::messages::transactions::TransactionPartitions;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// A JoinGroup offers several protocols, and only one is stored.
@@ -74,7 +74,7 @@ fn drop_repetitions(request: &mut Request) {
         }
         Request::OffsetFetch(body) => {
             // A group can appear again with other partitions.
-            let (mut whole, mut seen) = (BTreeSet::new(), BTreeSet::new());
+            let (mut whole, mut seen) = (LeanSet::new(), LeanSet::new());
             body.groups.0.retain(|one| one.topics.is_some() || whole.insert(one.group.clone()));
             for one in &mut body.groups.0 {
                 for of in one.topics.iter_mut().flatten() {
@@ -87,12 +87,12 @@ fn drop_repetitions(request: &mut Request) {
 }
 
 fn keep_first<T, K: Ord>(list: &mut Vec<T>, key: impl Fn(&T) -> K) {
-    let mut seen = BTreeSet::new();
+    let mut seen = LeanSet::new();
     list.retain(|one| seen.insert(key(one)));
 }
 
 fn keep_first_partitions(topics: &mut [TransactionPartitions]) {
-    let mut seen = BTreeSet::new();
+    let mut seen = LeanSet::new();
     for of in topics {
         of.partitions.retain(|index| seen.insert((*index, of.topic.clone())));
     }

@@ -3,7 +3,7 @@
 use super::ask_replicas;
 use crate::mailbox::replicas::{Placement, ReplicaMessage};
 use crate::node::Node;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{ErrorCode, TopicIdPartition, TopicName};
 use broker_wire::Response;
 use broker_wire::messages::alter_replica_log_dirs_response::{
@@ -16,7 +16,6 @@ use broker_wire::messages::describe_log_dirs_response::{
 use broker_wire::messages::{
     AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, DescribeLogDirsRequest, DescribeLogDirsResponse,
 };
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// What Kafka reports if the size of a volume is unknown.
@@ -28,7 +27,7 @@ pub(super) async fn describe(node: &Node, body: DescribeLogDirsRequest) -> Respo
             let name = topic.topic;
             topic.partitions.into_iter().map(move |partition| (name.clone(), partition))
         });
-        partitions.lean_collect::<BTreeSet<_>>()
+        partitions.collect::<LeanSet<_>>()
     });
     let mut logs = ask_replicas(node, ReplicaMessage::Placements).await;
     if let (Ok(logs), Some(wanted)) = (&mut logs, wanted) {
@@ -59,7 +58,7 @@ pub(super) async fn describe(node: &Node, body: DescribeLogDirsRequest) -> Respo
 }
 
 fn by_topic<'a>(logs: impl Iterator<Item = &'a Placement>) -> Vec<DescribeLogDirsTopic> {
-    let mut topics: BTreeMap<TopicName, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
+    let mut topics: LeanMap<TopicName, Vec<DescribeLogDirsPartition>> = LeanMap::new();
     for log in logs {
         topics.entry(log.name.topic.clone()).or_default().push(DescribeLogDirsPartition {
             partition: log.name.partition,
@@ -74,7 +73,7 @@ fn by_topic<'a>(logs: impl Iterator<Item = &'a Placement>) -> Vec<DescribeLogDir
 /// Starts the moves, and does not wait for them.
 pub(super) async fn alter(node: &Node, body: &AlterReplicaLogDirsRequest) -> Response {
     // If a partition is to move to several directories, the last one counts.
-    let mut asked = BTreeMap::new();
+    let mut asked = LeanMap::new();
     for dir in &body.dirs {
         let target = (0..node.log_dirs.count()).find(|index| node.log_dirs.root(*index) == Path::new(&*dir.path));
         for topic in &dir.topics {
@@ -83,7 +82,7 @@ pub(super) async fn alter(node: &Node, body: &AlterReplicaLogDirsRequest) -> Res
         }
     }
     let image = node.image();
-    let mut topics: BTreeMap<TopicName, BTreeMap<i32, ErrorCode>> = BTreeMap::new();
+    let mut topics: LeanMap<TopicName, LeanMap<i32, ErrorCode>> = LeanMap::new();
     for ((name, index), target) in asked {
         let topic = image.topic_by_name(&name).filter(|topic| topic.partitions.contains_key(&index));
         let error = match (target, topic) {

@@ -6,6 +6,7 @@ use crate::node::Node;
 use crate::protocol::timestamp;
 use broker_core::metadata::TopicConfigs;
 use broker_core::partition::{OffsetQuery, OffsetRequest, ReadLimit};
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition, TopicName};
 use broker_wire::Response;
 use broker_wire::messages::convert::{from_leader_epoch, from_offset, from_topic_name, to_leader_epoch};
@@ -14,7 +15,6 @@ use broker_wire::messages::{
     DeleteRecordsRequest, DeleteRecordsResponse, ListOffsetsRequest, ListOffsetsResponse, OffsetForLeaderEpochRequest,
     OffsetForLeaderEpochResponse, delete_records_response, offset_for_leader_epoch_response,
 };
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ async fn ask(node: &Node, asked: Vec<Asked>) -> std::vec::IntoIter<OffsetAnswer>
 /// The same with a `timeout` for searches in the object store (KIP-1075).
 async fn ask_within(node: &Node, asked: Vec<Asked>, timeout: Duration) -> std::vec::IntoIter<OffsetAnswer> {
     let image = node.image();
-    let mut seen = BTreeSet::new();
+    let mut seen = LeanSet::new();
     let mut requests = Vec::new();
     let errors = asked.into_iter().map(|asked| {
         let query = asked.query?;

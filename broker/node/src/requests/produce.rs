@@ -8,6 +8,7 @@ use crate::mailbox::replicas::{Produce, ReplicaMessage};
 use broker_core::authorizer::{Operation, Resource};
 use broker_core::partition::{Acks, AppendOrigin, ProduceResult};
 use broker_core::quota::Kind;
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, TopicIdPartition, TransactionalId};
 use broker_wire::Response;
 use broker_wire::messages::convert::{from_optional_uuid, from_topic_name, to_broker_id, to_offset, to_topic_name};
@@ -16,7 +17,6 @@ use broker_wire::messages::produce_response::{self, BatchIndexAndErrorMessage, P
 use broker_wire::messages::{ProduceRequest, ProduceResponse, StrBytes};
 use broker_wire::record_batch::{BatchHeader, RecordBatch, TimestampType};
 use bytes::Bytes;
-use std::collections::BTreeMap;
 
 pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Hold) -> Reply {
     let (node, header) = (cx.node, cx.header);
@@ -84,7 +84,7 @@ pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Ho
     } else {
         let count = batches.len();
         let origin = AppendOrigin::Client;
-        let mut errors_before = BTreeMap::new();
+        let mut errors_before = LeanMap::new();
         for (at, batch) in &numbered {
             if let (Ok(index), Some(error)) = (&indexes[*at], cx.link.and_then(|link| link.refused.error_before(batch)))
             {

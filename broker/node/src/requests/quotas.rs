@@ -8,14 +8,13 @@ use crate::protocol::controller_api;
 use broker_core::metadata::{TopicImage, required_settings};
 use broker_core::quota::{CLIENT_ID, IP, Kind, USER};
 use broker_types::ErrorCode;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_wire::messages::convert::{from_topic_name, from_uuid, text};
 use broker_wire::messages::describe_client_quotas_request::ComponentData;
 use broker_wire::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
 use broker_wire::messages::{DescribeClientQuotasRequest, DescribeClientQuotasResponse, TopicName};
 use broker_wire::records::metadata::QuotaName;
 use broker_wire::{Request, Response};
-use std::collections::BTreeSet;
 
 /// How a component of a filter matches (KIP-546).
 const EXACT: i8 = 0;
@@ -140,7 +139,7 @@ pub(super) async fn limit_mutations(cx: &Context<'_>, request: &mut Request) -> 
 }
 
 /// The topics that the controller would neither create nor extend. They cost nothing.
-async fn invalid_topics(node: &Node, request: &Request) -> BTreeSet<String> {
+async fn invalid_topics(node: &Node, request: &Request) -> LeanSet<String> {
     let trial = match request {
         Request::CreateTopics(body) if !body.validate_only => {
             Request::CreateTopics(body.clone().with_validate_only(true))
@@ -148,13 +147,13 @@ async fn invalid_topics(node: &Node, request: &Request) -> BTreeSet<String> {
         Request::CreatePartitions(body) if !body.validate_only => {
             Request::CreatePartitions(body.clone().with_validate_only(true))
         }
-        _ => return BTreeSet::new(),
+        _ => return LeanSet::new(),
     };
-    let Some(Ok(asked)) = controller_api::to_controller(&trial) else { return BTreeSet::new() };
+    let Some(Ok(asked)) = controller_api::to_controller(&trial) else { return LeanSet::new() };
     let results: Vec<_> = match controller_api::to_response(&trial, ask_own_controller(node, asked).await) {
         Response::CreateTopics(body) => body.topics.into_iter().map(|one| (one.name, one.error_code)).collect(),
         Response::CreatePartitions(body) => body.results.into_iter().map(|one| (one.name, one.error_code)).collect(),
         _ => Vec::new(),
     };
-    results.iter().filter(|(_, error)| *error != 0).map(|(name, _)| name.as_str().to_owned()).lean_collect()
+    results.iter().filter(|(_, error)| *error != 0).map(|(name, _)| name.as_str().to_owned()).collect()
 }

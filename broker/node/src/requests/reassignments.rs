@@ -2,14 +2,13 @@
 
 use crate::node::Node;
 use broker_core::metadata::{PartitionRegistration, TopicImage};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_wire::Response;
 use broker_wire::messages::convert::{from_topic_name, to_broker_ids, to_topic_name};
 use broker_wire::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
 use broker_wire::messages::{ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse};
-use std::collections::BTreeSet;
 
 /// Lists the partitions whose replicas are being replaced, of all topics or of those asked for. Unknown topics are left out.
 pub(super) fn list(node: &Node, body: &ListPartitionReassignmentsRequest) -> Response {
@@ -18,7 +17,7 @@ pub(super) fn list(node: &Node, body: &ListPartitionReassignmentsRequest) -> Res
         None => image.topics().values().filter_map(|topic| ongoing(topic, |_| true)).collect(),
         Some(asked) => {
             let found = asked.iter().filter_map(|asked| {
-                let partitions: BTreeSet<i32> = asked.partition_indexes.iter().copied().lean_collect();
+                let partitions: LeanSet<i32> = asked.partition_indexes.iter().copied().collect();
                 ongoing(image.topic_by_name(&from_topic_name(&asked.name))?, |index| partitions.contains(&index))
             });
             found.collect()

@@ -4,9 +4,9 @@
 //! overtake it, and the refused one could never be appended (KAFKA-14359, KAFKA-15591). So that batch gets the same error
 //! (decision 0021).
 
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, ProducerEpoch, ProducerId, TopicId, TopicName, increment_sequence};
 use broker_wire::record_batch::BatchHeader;
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
 /// The most sequences that a connection remembers.
@@ -49,10 +49,10 @@ impl Numbered {
 
 /// For each sequence whose latest batch was refused: the end of that batch, and its error.
 #[derive(Default)]
-pub(super) struct RefusedBatches(Mutex<BTreeMap<Sequence, (Position, ErrorCode)>>);
+pub(super) struct RefusedBatches(Mutex<LeanMap<Sequence, (Position, ErrorCode)>>);
 
 impl RefusedBatches {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Sequence, (Position, ErrorCode)>> {
+    fn lock(&self) -> MutexGuard<'_, LeanMap<Sequence, (Position, ErrorCode)>> {
         self.0.lock().expect("never held across a panic")
     }
 

@@ -9,14 +9,13 @@ use crate::node::ListenerKind;
 use broker_core::authorizer::Operation::{self, *};
 use broker_core::authorizer::Resource::{self, *};
 use broker_core::metadata::{MetadataImage, STORE_ID};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, GroupId, TopicId};
 use broker_wire::messages::convert::from_uuid;
 use broker_wire::messages::groups::{OffsetFetchResult, TopicRef};
 use broker_wire::messages::transactions::AddPartitionsToTxnRequest;
 use broker_wire::messages::{DeleteTopicsRequest, Right};
 use broker_wire::{Request, Response};
-use std::collections::BTreeSet;
 
 /// Takes the parts out of a request that its caller has no right to, and returns their responses. Fails if that is the whole request.
 pub(super) fn check(cx: &Context<'_>, request: &mut Request) -> Result<Vec<Response>, Box<Response>> {
@@ -222,13 +221,13 @@ fn added_partitions(cx: &Context<'_>, body: &AddPartitionsToTxnRequest) -> Resul
 }
 
 /// The groups for which a request wants the offsets of all topics.
-pub(super) fn whole_groups(request: &Request) -> BTreeSet<GroupId> {
-    let Request::OffsetFetch(body) = request else { return BTreeSet::new() };
-    body.groups.0.iter().filter(|group| group.topics.is_none()).map(|group| group.group.clone()).lean_collect()
+pub(super) fn whole_groups(request: &Request) -> LeanSet<GroupId> {
+    let Request::OffsetFetch(body) = request else { return LeanSet::new() };
+    body.groups.0.iter().filter(|group| group.topics.is_none()).map(|group| group.group.clone()).collect()
 }
 
 /// Removes from a response what its caller may not describe.
-pub(super) fn hide(cx: &Context<'_>, response: &mut Response, whole_groups: &BTreeSet<GroupId>) {
+pub(super) fn hide(cx: &Context<'_>, response: &mut Response, whole_groups: &LeanSet<GroupId>) {
     let sees = |resource: Resource<'_>| cx.allows(Describe, resource);
     match response {
         Response::ListGroups(body) if !sees(Cluster) => body.groups.retain(|one| sees(Group(one.group.as_str()))),

@@ -10,6 +10,7 @@ use crate::node::Node;
 use broker_core::authorizer::{Operation, Resource};
 use broker_core::quota::Kind;
 use broker_core::share::leader::{ConnectionId, Input, ShareRequest};
+use broker_types::lean::LeanSet;
 use broker_types::{CoordinatorKind, ErrorCode, Offset, TopicIdPartition, Uuid};
 use broker_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use broker_wire::messages::share::*;
@@ -17,7 +18,6 @@ use broker_wire::messages::share_state::{ReadShareGroupStateSummaryRequest, Stat
 use broker_wire::{Request, Response};
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::sync::oneshot;
@@ -79,7 +79,7 @@ fn connection(cx: &Context<'_>) -> Option<ConnectionId> {
 
 /// Names the leaders of the partitions that this broker does not lead (KIP-951).
 fn add_leaders(cx: &Context<'_>, response: &mut ShareFetchResponse) {
-    let (image, mut leaders) = (cx.node.image(), BTreeSet::new());
+    let (image, mut leaders) = (cx.node.image(), LeanSet::new());
     for of in &mut response.topics {
         for result in of
             .partitions

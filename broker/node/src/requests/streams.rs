@@ -3,10 +3,10 @@
 use super::Context;
 use super::auto_create::{config, create_reporting};
 use broker_core::authorizer::{Operation, Resource};
+use broker_types::lean::LeanMap;
 use broker_wire::messages::convert::to_topic_name;
 use broker_wire::messages::create_topics_request::CreatableTopic;
 use broker_wire::messages::streams::{DescribedStreamsGroup, Status};
-use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -15,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(1);
 
 /// Adds to `status` why topics cannot be created.
 pub(super) async fn create_topics(cx: &Context<'_>, group: &DescribedStreamsGroup, status: &mut Status) {
-    let (image, mut detail, mut missing) = (cx.node.image(), status.detail.to_string(), BTreeMap::new());
+    let (image, mut detail, mut missing) = (cx.node.image(), status.detail.to_string(), LeanMap::new());
     let internal = group.subtopologies().flat_map(|part| part.changelogs.iter().chain(&part.repartition_sources));
     for topic in internal.filter(|topic| topic.partitions > 0 && image.topic_by_name(&topic.name).is_none()) {
         if !cx.allows(Operation::Create, Resource::Cluster)

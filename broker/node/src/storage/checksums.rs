@@ -10,8 +10,7 @@ use super::segment::{Segment, TXN_INDEX};
 use super::whole_file::{read_whole, remove_durably, write_whole};
 use broker_env::{Disk, File};
 use broker_types::Offset;
-use broker_types::lean::LeanCollect;
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -28,7 +27,7 @@ pub(super) struct Line {
 
 /// The default trusts no segment.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Checksums(pub(super) BTreeMap<Offset, Line>);
+pub(crate) struct Checksums(pub(super) LeanMap<Offset, Line>);
 
 impl Checksums {
     /// `None` if the file is missing. Damaged lines are left out.
@@ -39,7 +38,7 @@ impl Checksums {
             Some((Offset(base), Line { next, log: (a, b), indexes: (c, d) }))
         };
         let bytes = read_whole(disk, &dir.join(CHECKSUMS)).await?;
-        Ok(bytes.map(|bytes| Checksums(String::from_utf8_lossy(&bytes).lines().filter_map(line).lean_collect())))
+        Ok(bytes.map(|bytes| Checksums(String::from_utf8_lossy(&bytes).lines().filter_map(line).collect())))
     }
 
     /// Call this before all segments are removed.
@@ -96,7 +95,7 @@ impl Listing {
         has_changed: &(dyn Fn(Offset) -> bool + Sync),
     ) -> Result<(), StorageError> {
         let Checksums(mut old) = Checksums::read(disk, &self.dir).await?.unwrap_or_default();
-        let mut new = BTreeMap::new();
+        let mut new = LeanMap::new();
         for segment in &self.segments {
             let known = old
                 .get(&segment.base)

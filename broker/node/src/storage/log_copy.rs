@@ -7,8 +7,7 @@ use super::error::{Doing, StorageError};
 use super::segment::{CopiedFiles, FILES, parse_file_name};
 use super::whole_file::remove_if_there;
 use broker_env::{OpenMode, SharedEnv};
-use broker_types::lean::LeanCollect;
-use std::collections::BTreeSet;
+use broker_types::lean::LeanSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -20,14 +19,14 @@ pub(crate) struct LogCopy {
     from: PathBuf,
     to: PathBuf,
     files: CopiedFiles,
-    unsynced: BTreeSet<String>,
+    unsynced: LeanSet<String>,
 }
 
 impl LogCopy {
     /// Creates the directory `to`.
     pub(crate) async fn begin(env: SharedEnv, from: PathBuf, to: PathBuf) -> Result<Self, StorageError> {
         env.disk().create_dir_all(&to).await.doing("create", &to)?;
-        Ok(LogCopy { env, from, to, files: CopiedFiles::new(), unsynced: BTreeSet::new() })
+        Ok(LogCopy { env, from, to, files: CopiedFiles::new(), unsynced: LeanSet::new() })
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -87,7 +86,7 @@ impl LogCopy {
             while self.advance(name, CHUNK).await? > 0 {}
         }
         self.sync().await?;
-        let deleted: Vec<_> = self.files.extract_if(.., |name, _| !names.contains(name)).collect();
+        let deleted: Vec<_> = self.files.extract_if(|name, _| !names.contains(name)).collect();
         for (name, _) in deleted {
             remove_if_there(self.env.disk(), &self.to.join(name)).await?;
         }
@@ -95,9 +94,9 @@ impl LogCopy {
         Ok(std::mem::take(&mut self.files))
     }
 
-    async fn names(&self) -> Result<BTreeSet<String>, StorageError> {
+    async fn names(&self) -> Result<LeanSet<String>, StorageError> {
         let entries = self.env.disk().list(&self.from).await.doing("list", &self.from)?;
-        Ok(entries.into_iter().filter(|entry| !entry.is_dir).map(|entry| entry.name).lean_collect())
+        Ok(entries.into_iter().filter(|entry| !entry.is_dir).map(|entry| entry.name).collect())
     }
 }
 

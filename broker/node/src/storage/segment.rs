@@ -7,15 +7,15 @@ use super::offset_index::{OffsetEntry, OffsetIndex, OffsetIndexView, absolute, r
 use super::time_index::{TimeEntry, TimeIndex, TimeIndexView};
 use super::whole_file::{remove_if_there, with_suffix};
 use broker_env::{Disk, File, OpenMode};
+use broker_types::lean::LeanMap;
 use broker_types::{AbortedTransaction, BatchSummary, Offset, WallTime};
 use broker_wire::record_batch::{BatchHeader, HEADER_LEN};
 use bytes::Bytes;
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The open copies in another directory, by file name.
-pub(crate) type CopiedFiles = BTreeMap<String, Arc<dyn File>>;
+pub(crate) type CopiedFiles = LeanMap<String, Arc<dyn File>>;
 
 pub(super) const LOG: &str = "log";
 pub(super) const INDEX: &str = "index";

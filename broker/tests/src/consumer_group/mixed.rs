@@ -285,7 +285,7 @@ impl World {
             let Some((_, reserved)) = current.filter(|(current, _)| *current == epoch) else {
                 continue;
             };
-            assert!(owned.is_subset(&reserved), "{member} reads {owned:?}, but has {reserved:?}");
+            assert!(owned.iter().all(|one| reserved.contains(one)), "{member} reads {owned:?}, but has {reserved:?}");
         }
     }
 

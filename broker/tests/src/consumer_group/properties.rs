@@ -102,7 +102,11 @@ impl World {
         for (id, member) in IDS.iter().zip(&self.members) {
             let id = MemberId::from(*id);
             let Some((_, reserved)) = self.bench.coordinator.reserved_for(&GROUP.into(), &id) else { continue };
-            assert!(member.owned.is_subset(&reserved), "{id} reads {:?}, but has {reserved:?}", member.owned);
+            assert!(
+                member.owned.iter().all(|one| reserved.contains(one)),
+                "{id} reads {:?}, but has {reserved:?}",
+                member.owned
+            );
         }
     }
 

@@ -7,12 +7,12 @@ use crate::evidence::context::{Context, SourceNames};
 use crate::evidence::history::{
     Acks, EndTransaction, History, Isolation, Op, OpId, OpKind, Outcome, Poll, Read, Send, SessionId, SimTime, ValueId,
 };
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanCollect, LeanMap, LeanSet};
 use broker_types::{NodeId, Offset, TopicIdPartition, Uuid};
 use checker_histories::readers::atoms::{Atom, Names, shortened};
 use checker_histories::readers::edn::{Kind, Value};
 use checker_histories::readers::{Operation, Operations};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// Returns the history, and the context in which to judge it.
@@ -41,9 +41,9 @@ struct Consumer {
     subscribes: bool,
     /// The lowest and the highest offset at which the next poll may continue. They differ after a transaction that did not
     /// commit: Kafka's consumer does not go back by itself, but the client may have done so.
-    positions: BTreeMap<Key, (Offset, Offset)>,
+    positions: LeanMap<Key, (Offset, Offset)>,
     /// The keys whose beginning the consumer sought, and when it did so.
-    from_beginning: BTreeMap<Key, u32>,
+    from_beginning: LeanMap<Key, u32>,
 }
 
 #[derive(Default)]
@@ -51,20 +51,20 @@ struct Converter<'a> {
     history: History,
     /// The texts of values that are not integers.
     atoms: Names<'a>,
-    keys: BTreeMap<Atom, Key>,
-    values: BTreeMap<(Key, Atom), ValueId>,
+    keys: LeanMap<Atom, Key>,
+    values: LeanMap<(Key, Atom), ValueId>,
     names: SourceNames,
     /// The line of each send.
-    sent: BTreeMap<ValueId, u32>,
-    consumers: BTreeMap<SessionId, Consumer>,
+    sent: LeanMap<ValueId, u32>,
+    consumers: LeanMap<SessionId, Consumer>,
     /// Values that a successful operation polled.
-    read: BTreeSet<ValueId>,
+    read: LeanSet<ValueId>,
     /// Converted operations with sends and an unknown outcome.
     unknown: Vec<Range<usize>>,
     /// Polls of consumers that started at the beginning of the key, and when those did.
     from_beginning: Vec<(usize, Key, u32)>,
     /// The last start at the beginning of each key that was followed by a successful poll.
-    last_start: BTreeMap<Key, u32>,
+    last_start: LeanMap<Key, u32>,
 }
 
 impl<'a> Converter<'a> {
@@ -85,7 +85,7 @@ impl<'a> Converter<'a> {
                 if let Some(asked) = operation.asked().items() {
                     same_steps(asked, steps).map_err(at_line)?;
                 }
-                let mut rebalanced = BTreeSet::new();
+                let mut rebalanced = LeanSet::new();
                 for event in map.get("rebalance-log").and_then(Value::items).unwrap_or_default() {
                     if let Some(keys) = event.get("keys") {
                         rebalanced.extend(self.keys(keys).map_err(at_line)?);
@@ -107,7 +107,7 @@ impl<'a> Converter<'a> {
         }
     }
 
-    fn assign(&mut self, operation: &Operation<'a>, session: SessionId, keys: &BTreeSet<Key>) {
+    fn assign(&mut self, operation: &Operation<'a>, session: SessionId, keys: &LeanSet<Key>) {
         let maps = [Some(&operation.call), operation.completion.as_ref()];
         let is_true = |value: &Value<'_>| value.kind == Kind::Bool(true);
         let from_beginning = maps.into_iter().flatten().any(|map| map.get("seek-to-beginning?").is_some_and(is_true));
@@ -115,7 +115,7 @@ impl<'a> Converter<'a> {
         consumer.subscribes = operation.name == "subscribe";
         if from_beginning {
             consumer.positions.clear();
-            consumer.from_beginning = keys.iter().map(|key| (*key, operation.invoked)).lean_collect();
+            consumer.from_beginning = keys.iter().map(|key| (*key, operation.invoked)).collect();
         } else {
             consumer.positions.retain(|key, _| keys.contains(key));
             consumer.from_beginning.retain(|key, _| keys.contains(key));
@@ -127,7 +127,7 @@ impl<'a> Converter<'a> {
         operation: &Operation<'a>,
         session: SessionId,
         steps: &[Value<'a>],
-        rebalanced: &BTreeSet<Key>,
+        rebalanced: &LeanSet<Key>,
     ) -> Result<(), String> {
         let mut kinds = Vec::new();
         for step in steps {
@@ -185,10 +185,10 @@ impl<'a> Converter<'a> {
         operation: &Operation<'a>,
         session: SessionId,
         kinds: Vec<OpKind>,
-        rebalanced: &BTreeSet<Key>,
+        rebalanced: &LeanSet<Key>,
     ) -> Vec<OpKind> {
         let consumer = self.consumers.entry(session).or_default();
-        let mut ends: BTreeMap<Key, Offset> = BTreeMap::new();
+        let mut ends: LeanMap<Key, Offset> = LeanMap::new();
         let mut placed = Vec::with_capacity(kinds.len());
         for kind in kinds {
             let OpKind::Poll(poll) = kind else {
@@ -312,12 +312,12 @@ impl<'a> Converter<'a> {
         })
     }
 
-    fn keys(&mut self, value: &Value<'a>) -> Result<BTreeSet<Key>, String> {
+    fn keys(&mut self, value: &Value<'a>) -> Result<LeanSet<Key>, String> {
         match &value.kind {
             Kind::Vector(keys) | Kind::List(keys) | Kind::Set(keys) => {
-                Ok(keys.iter().map(|key| self.key(key)).lean_collect())
+                Ok(keys.iter().map(|key| self.key(key)).collect())
             }
-            Kind::Nil => Ok(BTreeSet::new()),
+            Kind::Nil => Ok(LeanSet::new()),
             _ => Err(format!("expected a vector of keys, not `{}`", shortened(value))),
         }
     }
@@ -342,7 +342,7 @@ impl<'a> Converter<'a> {
             }
         }
         // Reads from the beginning are final if they started after the last acknowledgement.
-        let mut acknowledged: BTreeMap<Key, SimTime> = BTreeMap::new();
+        let mut acknowledged: LeanMap<Key, SimTime> = LeanMap::new();
         for op in &self.history.ops {
             if let (OpKind::Send(send), Outcome::Ok, Some(returned)) = (&op.kind, op.outcome, op.returned) {
                 let last = acknowledged.entry(send.partition.partition).or_default();

@@ -9,10 +9,9 @@ use crate::findings::Findings;
 use crate::lineage::reach::Reach;
 use crate::registry::{CANARIES, FATAL_ERROR};
 use crate::verdict::Subject;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, GroupId};
 use checker_histories::Proof;
-use std::collections::BTreeMap;
 
 impl ClientFailure {
     /// Whether this is Kafka's answer to a client that its coordinator has replaced, expired or forgotten.
@@ -101,7 +100,7 @@ fn scopes(awaited: &Awaited) -> Vec<Scope<&str>> {
 pub(crate) fn about_group(end: &EndState, group: &GroupId, mut evidence: Vec<String>) -> Proof {
     let role = ClientRole::Member(group.clone());
     let own = end.client_failures.iter().filter(|failure| failure.role == role);
-    let last: BTreeMap<_, _> = own.map(|failure| (&failure.client, failure)).lean_collect();
+    let last: LeanMap<_, _> = own.map(|failure| (&failure.client, failure)).collect();
     evidence.extend(last.into_values().map(ClientFailure::line));
     about(role.to_string(), evidence)
 }

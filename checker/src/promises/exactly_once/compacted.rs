@@ -9,7 +9,7 @@ use crate::index::{Index, PartitionView};
 use crate::registry::COMPACTED_LAST_VALUE;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::Offset;
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 
 /// `compacted-last-value`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
@@ -32,7 +32,7 @@ fn last_values(
 ) {
     let partition = view.id;
     // The last record of each key that was kept, and may have been committed.
-    let mut last: BTreeMap<u64, Offset> = BTreeMap::new();
+    let mut last: LeanMap<u64, Offset> = LeanMap::new();
     for (offset, value) in found {
         let Some((at, op, send)) = index.sender(partition, *value) else { continue };
         let is_aborted = index.transactions.of(at).is_some_and(|transaction| transaction.fate == Fate::Aborted);
@@ -62,8 +62,8 @@ fn last_values(
 }
 
 /// The highest possible offset of the last tombstone of each key.
-fn deleted(index: &Index<'_>, view: &PartitionView) -> BTreeMap<u64, Offset> {
-    let mut last: BTreeMap<u64, Offset> = BTreeMap::new();
+fn deleted(index: &Index<'_>, view: &PartitionView) -> LeanMap<u64, Offset> {
+    let mut last: LeanMap<u64, Offset> = LeanMap::new();
     for at in &view.sends {
         let (op, send) = index.send(*at);
         let is_aborted = index.transactions.of(*at).is_some_and(|transaction| transaction.fate == Fate::Aborted);

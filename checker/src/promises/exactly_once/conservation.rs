@@ -8,8 +8,7 @@ use crate::index::transactions::Fate;
 use crate::registry::CONSERVATION;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::TopicIdPartition;
-use broker_types::lean::LeanCollect;
-use std::collections::{BTreeMap, BTreeSet};
+use broker_types::lean::{LeanMap, LeanSet};
 
 /// The number of accounts in the evidence.
 const SHOWN: usize = 8;
@@ -21,10 +20,9 @@ type Account = (TopicIdPartition, u64);
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     let mut result = CheckResult::of(CONSERVATION);
     let Some(total) = ctx.conserved_total else { return result };
-    let partitions: BTreeSet<TopicIdPartition> =
-        index.balances.iter().map(|at| index.send(*at).1.partition).lean_collect();
+    let partitions: LeanSet<TopicIdPartition> = index.balances.iter().map(|at| index.send(*at).1.partition).collect();
     // The last balance of each account, and its send.
-    let mut accounts: BTreeMap<Account, (i64, u32)> = BTreeMap::new();
+    let mut accounts: LeanMap<Account, (i64, u32)> = LeanMap::new();
     for partition in &partitions {
         let Some(found) = committed(index, ctx, *partition) else { return result };
         for (_, value) in found {
@@ -64,8 +62,8 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
 }
 
 /// The last committed record of each account, unless it is the one that was read.
-fn missing(index: &Index<'_>, accounts: &BTreeMap<Account, (i64, u32)>) -> BTreeMap<Account, u32> {
-    let mut last = BTreeMap::new();
+fn missing(index: &Index<'_>, accounts: &LeanMap<Account, (i64, u32)>) -> LeanMap<Account, u32> {
+    let mut last = LeanMap::new();
     for at in &index.balances {
         let (_, send) = index.send(*at);
         let fate = index.transactions.of(*at).map(|transaction| transaction.fate);

@@ -7,8 +7,7 @@ use crate::evidence::summary::Scope;
 use crate::index::Index;
 use crate::registry::{INITIALISED_EPOCHS, ZOMBIE_WRITE};
 use crate::verdict::{CheckResult, KafkaCheckResult};
-use broker_types::lean::{LeanCollect, LeanSort};
-use std::collections::BTreeMap;
+use broker_types::lean::{LeanMap, LeanSort};
 
 /// An InitProducerId that succeeded.
 #[derive(Clone, Copy)]
@@ -20,7 +19,7 @@ struct Init {
 
 /// `zombie-write` and `initialised-epochs`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
-    let mut inits: BTreeMap<&str, Vec<Init>> = BTreeMap::new();
+    let mut inits: LeanMap<&str, Vec<Init>> = LeanMap::new();
     for (at, op) in (0..).zip(index.ops) {
         if let (OpKind::InitProducer(init), Outcome::Ok, Some(returned)) = (&op.kind, op.outcome, index.ended(at)) {
             inits.entry(&init.transactional_id).or_default().push(Init { at, invoked: op.invoked, returned });
@@ -31,10 +30,10 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
 }
 
 /// After a producer is initialized, no request of an earlier one takes effect.
-fn zombies(index: &Index<'_>, ctx: &Context, inits: &BTreeMap<&str, Vec<Init>>) -> CheckResult {
+fn zombies(index: &Index<'_>, ctx: &Context, inits: &LeanMap<&str, Vec<Init>>) -> CheckResult {
     let mut result = CheckResult::of(ZOMBIE_WRITE);
     // For each initialization: of those that had returned by then, the one that was invoked last.
-    let latest: BTreeMap<&str, Vec<Init>> = inits
+    let latest: LeanMap<&str, Vec<Init>> = inits
         .iter()
         .map(|(id, inits)| {
             let mut best = inits[0];
@@ -46,8 +45,8 @@ fn zombies(index: &Index<'_>, ctx: &Context, inits: &BTreeMap<&str, Vec<Init>>) 
             };
             (*id, inits.iter().map(later).collect())
         })
-        .lean_collect();
-    let mut own: BTreeMap<SessionId, (&str, Init)> = BTreeMap::new();
+        .collect();
+    let mut own: LeanMap<SessionId, (&str, Init)> = LeanMap::new();
     for (at, op) in (0..).zip(index.ops) {
         let is_read = match &op.kind {
             OpKind::InitProducer(init) => {
@@ -86,7 +85,7 @@ fn zombies(index: &Index<'_>, ctx: &Context, inits: &BTreeMap<&str, Vec<Init>>) 
     result
 }
 
-fn epochs(index: &Index<'_>, ctx: &Context, inits: &BTreeMap<&str, Vec<Init>>) -> CheckResult {
+fn epochs(index: &Index<'_>, ctx: &Context, inits: &LeanMap<&str, Vec<Init>>) -> CheckResult {
     let mut result = CheckResult::of(INITIALISED_EPOCHS);
     let producer = |init: &Init| match &index.op(init.at).kind {
         OpKind::InitProducer(init) => init.producer,
@@ -97,7 +96,7 @@ fn epochs(index: &Index<'_>, ctx: &Context, inits: &BTreeMap<&str, Vec<Init>>) -
         invoked.lean_sort_by_key(|init| init.invoked);
         let mut before = returned.iter().peekable();
         // The highest epoch of each producer id so far, and the operation that returned it.
-        let mut highest = BTreeMap::new();
+        let mut highest = LeanMap::new();
         for init in invoked {
             while let Some(earlier) = before.next_if(|earlier| earlier.returned < init.invoked) {
                 if let Some((id, epoch)) = producer(earlier) {

@@ -11,9 +11,9 @@ use crate::index::Index;
 use crate::index::transactions::Fate;
 use crate::registry::TRANSACTION_CYCLE;
 use crate::verdict::{CheckOutcome, CheckResult, KafkaCheckResult};
+use broker_types::lean::LeanMap;
 use checker_histories::cycles;
 use checker_histories::dependency_graph::{DependencyGraph, Edge, Interval, Kinds, realtime};
-use std::collections::BTreeMap;
 
 /// The number of edges that the search may visit. It takes some seconds.
 const WORK: u64 = 100_000_000;
@@ -37,7 +37,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     let mut described: Vec<u32> =
         transactions.iter().map(|transaction| transaction.end.unwrap_or(transaction.begin)).collect();
     let mut reads = Vec::new();
-    let mut open: BTreeMap<SessionId, u32> = BTreeMap::new();
+    let mut open: LeanMap<SessionId, u32> = LeanMap::new();
     let mut begun = 0;
     for (at, op) in (0..).zip(index.ops) {
         match &op.kind {

@@ -15,9 +15,8 @@ use crate::index::groups::{GroupPosition, GroupView};
 use crate::index::transactions::Fate;
 use crate::registry::TRANSFORM_ONCE;
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{Offset, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// `transform-once`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
@@ -27,7 +26,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     }
     for group in index.groups.values() {
         // The outputs of its sessions, by input partition.
-        let mut made: BTreeMap<TopicIdPartition, Vec<u32>> = BTreeMap::new();
+        let mut made: LeanMap<TopicIdPartition, Vec<u32>> = LeanMap::new();
         for at in index.sourced.iter().filter(|at| group.sessions.contains(&index.op(**at).session)) {
             if let Some(source) = &index.send(*at).1.source {
                 made.entry(source.0).or_default().push(*at);
@@ -59,11 +58,11 @@ struct Transform<'a> {
     /// Why a loss has ended this promise.
     reach: Option<Reason>,
     /// The sends of the outputs in the log, by offset of the input.
-    outputs: BTreeMap<Offset, Vec<u32>>,
+    outputs: LeanMap<Offset, Vec<u32>>,
     /// The outputs in each partition, in order: the offset of the input, and the send.
     written: Vec<(TopicIdPartition, Vec<(Offset, u32)>)>,
     /// All sends of outputs, by offset of the input.
-    made: BTreeMap<Offset, Vec<u32>>,
+    made: LeanMap<Offset, Vec<u32>>,
 }
 
 impl<'a> Transform<'a> {
@@ -76,15 +75,15 @@ impl<'a> Transform<'a> {
         sends: &[u32],
     ) -> Option<Self> {
         let position = group.position(index, input)?;
-        let mut made: BTreeMap<Offset, Vec<u32>> = BTreeMap::new();
+        let mut made: LeanMap<Offset, Vec<u32>> = LeanMap::new();
         for at in sends {
             made.entry(index.send(*at).1.source.as_ref()?.1).or_default().push(*at);
         }
-        let ours: BTreeSet<u32> = sends.iter().copied().lean_collect();
-        let partitions: BTreeSet<TopicIdPartition> = sends.iter().map(|at| index.send(*at).1.partition).lean_collect();
+        let ours: LeanSet<u32> = sends.iter().copied().collect();
+        let partitions: LeanSet<TopicIdPartition> = sends.iter().map(|at| index.send(*at).1.partition).collect();
         let reach = index.reach.of(&[Scope::Group(&group.name), Scope::Partition(input)], NEVER);
         let reach = reach.or_else(|| index.reached_at_end(partitions.iter().copied()));
-        let mut outputs: BTreeMap<Offset, Vec<u32>> = BTreeMap::new();
+        let mut outputs: LeanMap<Offset, Vec<u32>> = LeanMap::new();
         let mut written = Vec::new();
         for partition in partitions {
             let mut records = Vec::new();
@@ -187,7 +186,7 @@ impl<'a> Transform<'a> {
             let name = self.ctx.partition_name(self.input);
             let head = format!("group {}: offset {offset} of {name} {what}", self.group.name);
             let ends = operations.iter().filter_map(|at| self.index.transactions.of(*at)?.end);
-            let ends: BTreeSet<u32> = ends.lean_collect();
+            let ends: LeanSet<u32> = ends.collect();
             let lines = operations.iter().copied().chain(ends).map(|at| self.index.describe(self.ctx, at));
             about(self.ctx, self.input, offset, std::iter::once(head).chain(lines).collect())
         });

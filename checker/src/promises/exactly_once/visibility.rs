@@ -10,8 +10,8 @@ use crate::index::Index;
 use crate::index::transactions::{Fate, Transaction};
 use crate::registry::{ABORTED_OFFSET, ABORTED_READ, HANGING_TRANSACTION, PRECOMMITTED_READ, TORN_TRANSACTION};
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{Offset, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// `aborted-read`, `precommitted-read`, `torn-transaction`, `hanging-transaction` and `aborted-offset`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
@@ -76,7 +76,7 @@ fn reads(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
 fn torn(index: &Index<'_>, ctx: &Context) -> CheckResult {
     let mut result = CheckResult::of(TORN_TRANSACTION);
     // What read_committed readers found in partitions that they read to the end.
-    let mut read: BTreeMap<TopicIdPartition, BTreeSet<ValueId>> = BTreeMap::new();
+    let mut read: LeanMap<TopicIdPartition, LeanSet<ValueId>> = LeanMap::new();
     for (partition, view) in &index.partitions {
         let polls = view.polls.iter().map(|at| index.poll(*at).1);
         for poll in polls.filter(|poll| poll.is_final && poll.isolation == Isolation::ReadCommitted) {
@@ -146,7 +146,7 @@ fn hanging(index: &Index<'_>, ctx: &Context) -> CheckResult {
 fn offsets(index: &Index<'_>, ctx: &Context) -> CheckResult {
     let mut result = CheckResult::of(ABORTED_OFFSET);
     // The operations that committed each offset.
-    let mut commits: BTreeMap<(&str, TopicIdPartition, Offset), Vec<u32>> = BTreeMap::new();
+    let mut commits: LeanMap<(&str, TopicIdPartition, Offset), Vec<u32>> = LeanMap::new();
     for (at, op) in (0..).zip(index.ops) {
         if let OpKind::CommitOffsets(commit) = &op.kind
             && op.outcome != Outcome::Fail

@@ -9,9 +9,8 @@ use crate::index::Index;
 use crate::index::groups::{Effect, GroupView};
 use crate::registry::{LOST_OFFSET, STALE_COMMIT};
 use crate::verdict::{CheckResult, KafkaCheckResult, NO_EVIDENCE};
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::{Offset, TopicIdPartition};
-use std::collections::BTreeMap;
 
 /// `stale-commit` and `lost-offset`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
@@ -33,14 +32,14 @@ struct Latest {
     at: u32,
     generation: i32,
     /// Its partitions, each with the generation since which the session has had it.
-    since: BTreeMap<TopicIdPartition, i32>,
+    since: LeanMap<TopicIdPartition, i32>,
 }
 
 impl Latest {
     fn new(index: &Index<'_>, at: u32, before: Option<&Latest>) -> Self {
         let Assign { generation, partitions, .. } = index.assign(at);
         let since = |of: &TopicIdPartition| *before.and_then(|before| before.since.get(of)).unwrap_or(generation);
-        Latest { at, generation: *generation, since: partitions.iter().map(|of| (*of, since(of))).lean_collect() }
+        Latest { at, generation: *generation, since: partitions.iter().map(|of| (*of, since(of))).collect() }
     }
 }
 
@@ -53,7 +52,7 @@ fn check_generations(index: &Index<'_>, ctx: &Context, group: &GroupView, result
     let is_classic = !ctx.consumer_groups.contains(&*group.name)
         && group.assigns.iter().all(|at| index.assign(*at).protocol == GroupProtocol::Classic);
     let of_group = if is_classic { generations(index, ctx, group) } else { Vec::new() };
-    let mut own: BTreeMap<SessionId, Latest> = BTreeMap::new();
+    let mut own: LeanMap<SessionId, Latest> = LeanMap::new();
     let mut assigns = group.assigns.iter().copied().peekable();
     for at in &group.commits {
         while let Some(assign) = assigns.next_if(|assign| assign < at) {
@@ -130,8 +129,8 @@ fn check_overlaps(
     let mut events: Vec<u32> = view.polls.iter().chain(&group.assigns).chain(&group.revokes).copied().collect();
     events.extend(done.iter().map(|(at, _)| *at));
     events.lean_sort();
-    let offsets: BTreeMap<u32, Offset> = done.into_iter().lean_collect();
-    let mut begun: BTreeMap<SessionId, Option<Offset>> = BTreeMap::new();
+    let offsets: LeanMap<u32, Offset> = done.into_iter().collect();
+    let mut begun: LeanMap<SessionId, Option<Offset>> = LeanMap::new();
     let mut ranges = Vec::new();
     for at in events {
         let op = index.op(at);
@@ -244,7 +243,7 @@ fn check_fetches(
         }
     }
     // For each commit, from when it may be visible, and by when it was in the log.
-    let mut by_offset: BTreeMap<Offset, Vec<(SimTime, Option<SimTime>)>> = BTreeMap::new();
+    let mut by_offset: LeanMap<Offset, Vec<(SimTime, Option<SimTime>)>> = LeanMap::new();
     for (at, offset, effect) in &commits {
         let op = index.op(*at);
         by_offset

@@ -14,8 +14,7 @@ use crate::measures::harms::{Harm, Harms, Why};
 use crate::registry::GROUP_DELIVERY;
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::Offset;
-use broker_types::lean::{LeanCollect, LeanSort};
-use std::collections::{BTreeMap, BTreeSet};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 
 /// `group-delivery`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context, harms: &mut Harms) -> CheckResult {
@@ -66,14 +65,14 @@ fn check_delivery(
         OffsetReset::Latest => polls.iter().map(|poll| poll.position).min(),
     };
     let Some((from, position)) = from.zip(group.position(index, partition)) else { return };
-    let delivered: BTreeSet<_> =
-        polls.iter().flat_map(|poll| &poll.records).filter_map(|read| Some((read.value?, read.offset))).lean_collect();
+    let delivered: LeanSet<_> =
+        polls.iter().flat_map(|poll| &poll.records).filter_map(|read| Some((read.value?, read.offset))).collect();
     let (name, passes) = (ctx.partition_name(partition), passes(index, group, view));
     let resets = ctx.skipped.iter().filter(|(by, of, _)| *by == group.name && *of == name);
     let kept = ctx.kept_positions.iter().filter(|(by, of, _)| *by == group.name && *of == partition);
     let skipped = resets.map(|(.., offsets)| offsets.clone()).chain(kept.map(|(.., position)| Offset::ZERO..*position));
     // For each key, the last offset that the group got and whether it had a value, and the last tombstone that it missed.
-    let (mut got, mut missed) = (BTreeMap::new(), BTreeMap::new());
+    let (mut got, mut missed) = (LeanMap::new(), LeanMap::new());
     for at in &view.sends {
         let Some(offset) = index.acknowledged(*at).filter(|offset| (from..position.offset).contains(offset)) else {
             continue;

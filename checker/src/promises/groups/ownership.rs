@@ -21,8 +21,7 @@ use crate::index::groups::GroupView;
 use crate::registry::DOUBLE_OWNERSHIP;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::TopicIdPartition;
-use broker_types::lean::{LeanCollect, LeanSort};
-use std::collections::BTreeMap;
+use broker_types::lean::{LeanMap, LeanSort};
 
 /// The time in which a session owns a partition: from the first assignment with it to the first one without it.
 #[derive(Clone, Copy)]
@@ -45,7 +44,7 @@ struct Holding<'a> {
     polled: Option<SimTime>,
 }
 
-type Holdings<'a> = BTreeMap<TopicIdPartition, Vec<Holding<'a>>>;
+type Holdings<'a> = LeanMap<TopicIdPartition, Vec<Holding<'a>>>;
 
 /// `double-ownership`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
@@ -53,13 +52,13 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     if index.groups.values().all(|group| group.assigns.is_empty()) {
         return result;
     }
-    let mut alive: BTreeMap<SessionId, SimTime> = BTreeMap::new();
+    let mut alive: LeanMap<SessionId, SimTime> = LeanMap::new();
     for op in index.ops {
         let last = alive.entry(op.session).or_default();
         *last = (*last).max(op.returned.unwrap_or(op.invoked));
     }
     for (name, group) in &index.groups {
-        let mut commits: BTreeMap<TopicIdPartition, Vec<u32>> = BTreeMap::new();
+        let mut commits: LeanMap<TopicIdPartition, Vec<u32>> = LeanMap::new();
         for at in group.commits.iter().filter(|at| index.op(**at).outcome == Outcome::Ok) {
             index.commit(*at).offsets.iter().for_each(|(of, _)| commits.entry(*of).or_default().push(*at));
         }
@@ -74,9 +73,9 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
 }
 
 /// Returns the owners of each partition in order of time.
-fn holdings<'a>(index: &Index<'a>, group: &GroupView, alive: &BTreeMap<SessionId, SimTime>) -> Holdings<'a> {
+fn holdings<'a>(index: &Index<'a>, group: &GroupView, alive: &LeanMap<SessionId, SimTime>) -> Holdings<'a> {
     let mut all = Holdings::new();
-    let mut open: BTreeMap<SessionId, BTreeMap<TopicIdPartition, Holding<'a>>> = BTreeMap::new();
+    let mut open: LeanMap<SessionId, LeanMap<TopicIdPartition, Holding<'a>>> = LeanMap::new();
     for at in &group.assigns {
         let (op, assign) = (index.op(*at), index.assign(*at));
         let (Outcome::Ok, Some(from)) = (op.outcome, op.returned) else { continue };
@@ -141,8 +140,8 @@ fn has_given_up(
 /// Sets when each owner's first poll returned.
 fn set_first_polls(index: &Index<'_>, partition: TopicIdPartition, held: &mut [Holding<'_>]) {
     let Some(view) = index.partitions.get(&partition) else { return };
-    let mut polls: BTreeMap<SessionId, Vec<(SimTime, SimTime)>> =
-        held.iter().map(|holding| (holding.session, Vec::new())).lean_collect();
+    let mut polls: LeanMap<SessionId, Vec<(SimTime, SimTime)>> =
+        held.iter().map(|holding| (holding.session, Vec::new())).collect();
     for op in view.polls.iter().map(|at| index.op(*at)).filter(|op| op.outcome == Outcome::Ok) {
         if let (Some(polls), Some(returned)) = (polls.get_mut(&op.session), op.returned) {
             polls.push((op.invoked, returned));
@@ -189,7 +188,7 @@ impl Owned<'_> {
         for pair in self.held.windows(2).filter(|pair| pair[0].session != pair[1].session) {
             result.case(self.ctx, self.reach(pair[1].first), 1);
         }
-        let mut lasting: BTreeMap<i32, Holding<'_>> = BTreeMap::new();
+        let mut lasting: LeanMap<i32, Holding<'_>> = LeanMap::new();
         for holding in self.held.iter().filter(|holding| holding.protocol == GroupProtocol::Classic) {
             let Some(before) = lasting.get(&holding.began_in).copied() else {
                 lasting.insert(holding.began_in, *holding);
@@ -212,7 +211,7 @@ impl Owned<'_> {
 
     /// A former owner commits nothing.
     fn check_commits(&self, commits: &[u32], result: &mut CheckResult) {
-        let mut by_session: BTreeMap<SessionId, Vec<usize>> = BTreeMap::new();
+        let mut by_session: LeanMap<SessionId, Vec<usize>> = LeanMap::new();
         for (number, holding) in self.held.iter().enumerate() {
             by_session.entry(holding.session).or_default().push(number);
         }

@@ -7,9 +7,8 @@ use crate::evidence::ledger::Reason;
 use crate::index::Index;
 use crate::registry::{CONFIG_ANSWERS, METADATA_ANSWERS};
 use crate::verdict::{CheckResult, KafkaCheckResult};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{LeaderEpoch, NodeId, TopicId, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// `metadata-answers` and `config-answers`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> [CheckResult; 2] {
@@ -43,7 +42,7 @@ fn pairs<'a, K: Ord + Copy, V: Ord + Copy>(
         answers.iter().filter_map(|answer| Some((index.ended(answer.at)?, answer))).collect();
     by_return.lean_sort_by_key(|(returned, answer)| (*returned, answer.at));
     let mut by_return = by_return.into_iter().peekable();
-    let mut known: BTreeMap<K, &Answer<K, V>> = BTreeMap::new();
+    let mut known: LeanMap<K, &Answer<K, V>> = LeanMap::new();
     let mut pairs = Vec::new();
     for answer in by_request {
         while let Some((_, before)) = by_return.next_if(|(returned, _)| *returned < index.op(answer.at).invoked) {
@@ -61,10 +60,10 @@ fn check_metadata(index: &Index<'_>, ctx: &Context, excuse: Option<Reason>) -> C
     let mut result = CheckResult::of(METADATA_ANSWERS);
     let mut epochs: Vec<Answer<(NodeId, TopicIdPartition), LeaderEpoch>> = Vec::new();
     let mut counts: Vec<Answer<(NodeId, TopicId), usize>> = Vec::new();
-    let mut leaders: BTreeMap<(TopicIdPartition, LeaderEpoch), (NodeId, u32)> = BTreeMap::new();
+    let mut leaders: LeanMap<(TopicIdPartition, LeaderEpoch), (NodeId, u32)> = LeanMap::new();
     for at in &index.metadata {
         let OpKind::Metadata(read) = &index.op(*at).kind else { continue };
-        let mut topics: BTreeMap<TopicId, BTreeSet<i32>> = BTreeMap::new();
+        let mut topics: LeanMap<TopicId, LeanSet<i32>> = LeanMap::new();
         for one in &read.partitions {
             let (subject, epoch) = ((read.broker, one.partition), one.leader_epoch);
             epochs.push(Answer { subject, oldest: epoch, newest: epoch, at: *at });
@@ -148,7 +147,7 @@ fn check_config(
         let returned = index.ended(at).unwrap_or(SimTime(u64::MAX));
         sets.iter().any(|(to, invoked, _)| *to == Some(value) && *invoked <= returned)
     };
-    let mut defaults: BTreeMap<NodeId, (&str, u32)> = BTreeMap::new();
+    let mut defaults: LeanMap<NodeId, (&str, u32)> = LeanMap::new();
     for (broker, value, at) in reads.iter().filter(|(_, value, at)| !is_set_before(value, *at)) {
         let (default, first) = *defaults.entry(*broker).or_insert((value, *at));
         result.opportunity(u64::from(first != *at));

@@ -9,12 +9,11 @@ use crate::index::Index;
 use crate::index::groups::GroupView;
 use crate::registry::{CheckInfo, LINEARIZABLE_OFFSET, LINEARIZABLE_TOPIC, PRODUCER_ID_ONCE};
 use crate::verdict::{CheckOutcome, CheckResult, KafkaCheckResult};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{Offset, ProducerId, TopicIdPartition};
 use checker_histories::linearizability::objects::{self, Labels, Object};
 use checker_histories::linearizability::register::{self, Register, Values};
 use checker_histories::linearizability::search::{Model, Span};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of steps that the search for one check may take.
 const STEPS: u64 = 20_000_000;
@@ -39,7 +38,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
             let reasons = || doubtful.values().copied();
             if let Some(reason) = reasons().find(|reason| reason.loses_committed()).or(reasons().next()) {
                 allowed
-                    .extend(offset(index, ctx, label, group, partition, &BTreeMap::new()).map(|whole| (whole, reason)));
+                    .extend(offset(index, ctx, label, group, partition, &LeanMap::new()).map(|whole| (whole, reason)));
             }
         }
     }
@@ -74,8 +73,8 @@ fn search<M: Model>(
 }
 
 /// The commits that may or may not count, the fetches that returned them, and the fetches that may be old.
-fn doubtful(index: &Index<'_>, ctx: &Context, group: &GroupView, partition: TopicIdPartition) -> BTreeMap<u32, Reason> {
-    let (mut operations, mut offsets) = (BTreeMap::new(), BTreeMap::new());
+fn doubtful(index: &Index<'_>, ctx: &Context, group: &GroupView, partition: TopicIdPartition) -> LeanMap<u32, Reason> {
+    let (mut operations, mut offsets) = (LeanMap::new(), LeanMap::new());
     for (at, reason) in group.commits.iter().filter_map(|at| Some((*at, index.part_ended_late(*at)?))) {
         operations.insert(at, reason);
         offsets.extend(index.commit(at).offsets.iter().map(|committed| (*committed, reason)));
@@ -114,11 +113,11 @@ fn offset(
     name: String,
     group: &GroupView,
     partition: TopicIdPartition,
-    without: &BTreeMap<u32, Reason>,
+    without: &LeanMap<u32, Reason>,
 ) -> Option<Object<Register>> {
     let commits: Vec<_> = group.commits_of(index, partition).filter(|(at, ..)| !without.contains_key(at)).collect();
-    let done: BTreeSet<SimTime> = commits.iter().filter_map(|(.., effect)| effect.done).lean_collect();
-    let written: BTreeSet<Offset> = commits.iter().map(|(_, offset, _)| *offset).lean_collect();
+    let done: LeanSet<SimTime> = commits.iter().filter_map(|(.., effect)| effect.done).collect();
+    let written: LeanSet<Offset> = commits.iter().map(|(_, offset, _)| *offset).collect();
     let mut values = Values::new();
     let register = Register { accesses: Vec::new(), values: Vec::new().into() };
     let mut object = Object::new(name, Labels::SESSION_AND_OPERATION, register);
@@ -176,7 +175,7 @@ fn one_topic(index: &Index<'_>, ctx: &Context, name: &str, requests: &[u32]) -> 
 /// A producer id is used once, except that a transactional id keeps its own.
 fn producer_ids(index: &Index<'_>, ctx: &Context, excuse: Option<Reason>) -> CheckResult {
     let mut result = CheckResult::of(PRODUCER_ID_ONCE);
-    let mut used: BTreeMap<ProducerId, (u32, Option<&str>)> = BTreeMap::new();
+    let mut used: LeanMap<ProducerId, (u32, Option<&str>)> = LeanMap::new();
     for at in &index.producers {
         let op = index.op(*at);
         let (producer, of) = match &op.kind {

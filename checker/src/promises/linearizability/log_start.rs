@@ -6,9 +6,8 @@ use crate::evidence::ledger::Reason;
 use crate::index::Index;
 use crate::registry::LOG_START;
 use crate::verdict::{CheckResult, KafkaCheckResult};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::{NodeId, Offset};
-use std::collections::BTreeMap;
 
 /// `l4-log-start`. A broker writes the log start to disk only periodically, so that it may be lower after a restart.
 /// The leader epoch changes with the restart.
@@ -25,7 +24,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
         }
         returned.lean_sort();
         let mut returned = returned.into_iter().peekable();
-        let mut highest: BTreeMap<NodeId, (Offset, u32)> = BTreeMap::new();
+        let mut highest: LeanMap<NodeId, (Offset, u32)> = LeanMap::new();
         let mut polls = view.polls.clone();
         polls.lean_sort_by_key(|at| index.op(*at).invoked);
         for at in &polls {

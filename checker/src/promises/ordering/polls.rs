@@ -11,7 +11,7 @@ use crate::index::{Index, PartitionView, Seen};
 use crate::registry::{CONTIGUITY, ISOLATION_BOUND, NONMONOTONIC_POLL, POLL_SKIP};
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::Offset;
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 
 /// `contiguity`, `poll-skip`, `nonmonotonic-poll` and `isolation-bound`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
@@ -20,9 +20,9 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
     let mut back = CheckResult::of(NONMONOTONIC_POLL);
     let mut bound = CheckResult::of(ISOLATION_BOUND);
     for view in index.partitions.values() {
-        let mut former: BTreeMap<SessionId, u32> = BTreeMap::new();
+        let mut former: LeanMap<SessionId, u32> = LeanMap::new();
         // The last poll of each session that returned records since its last seek.
-        let mut reading: BTreeMap<SessionId, u32> = BTreeMap::new();
+        let mut reading: LeanMap<SessionId, u32> = LeanMap::new();
         for at in &view.polls {
             check_contiguity(index, ctx, view, *at, &mut contiguity);
             check_bound(index, ctx, *at, &mut bound);

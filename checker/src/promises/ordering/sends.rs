@@ -6,13 +6,13 @@ use crate::evidence::ledger::Reason;
 use crate::index::{Index, Seen};
 use crate::registry::NONMONOTONIC_SEND;
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 
 /// `nonmonotonic-send`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
     let mut result = CheckResult::of(NONMONOTONIC_SEND);
     for (partition, view) in &index.partitions {
-        let mut highest: BTreeMap<SessionId, (u32, Seen)> = BTreeMap::new();
+        let mut highest: LeanMap<SessionId, (u32, Seen)> = LeanMap::new();
         for at in &view.sends {
             let (op, send) = index.send(*at);
             if op.outcome == Outcome::Fail {

@@ -8,9 +8,9 @@ use crate::evidence::reply::{About, Reply};
 use crate::evidence::rule::Rule;
 use crate::findings::Findings;
 use crate::registry::ERROR_REASON;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::MemberChanged;
 use broker_types::{ErrorCode, GroupId, MemberId};
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 enum Needs {
@@ -102,11 +102,11 @@ fn needs(code: ErrorCode) -> Needs {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Members {
     /// When each sent its last heartbeat, if that succeeded.
-    served: BTreeMap<(GroupId, MemberId), SimTime>,
+    served: LeanMap<(GroupId, MemberId), SimTime>,
     /// Their rebalance timeout runs.
-    revoking: BTreeSet<(GroupId, MemberId)>,
+    revoking: LeanSet<(GroupId, MemberId)>,
     /// The shortest timeout in the requests of each group.
-    timeouts: BTreeMap<GroupId, Duration>,
+    timeouts: LeanMap<GroupId, Duration>,
 }
 
 impl Members {

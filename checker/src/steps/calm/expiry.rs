@@ -5,12 +5,12 @@ use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
 use crate::findings::{Findings, Source};
 use crate::registry::EXPIRY_PROGRESS;
+use broker_types::lean::LeanMap;
 use broker_types::{CoordinatorKind, GroupState, Observation, TopicIdPartition, TransactionState};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Since when each has been unused.
-pub(super) type Idle = BTreeMap<(CoordinatorKind, String), SimTime>;
+pub(super) type Idle = LeanMap<(CoordinatorKind, String), SimTime>;
 
 impl Calm {
     pub(super) fn check_expiry(&mut self, source: Source<'_>, out: &mut Findings, fact: &Observation) {

@@ -6,16 +6,16 @@ use crate::evidence::history::SimTime;
 use crate::findings::{Findings, Source};
 use crate::registry::FETCH_PROGRESS;
 use crate::verdict::about;
+use broker_types::lean::LeanMap;
 use broker_types::observation::Appended;
 use broker_types::{NodeId, TopicIdPartition};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// In times of a commit: a new replica creates its log, finds its start, and fetches.
 const ROUNDS: u32 = 4;
 
 /// Since when each such follower has lacked a record, and has copied nothing.
-pub(super) type Behind = BTreeMap<(TopicIdPartition, NodeId), SimTime>;
+pub(super) type Behind = LeanMap<(TopicIdPartition, NodeId), SimTime>;
 
 impl Calm {
     pub(super) fn check_followers(&mut self, source: Source<'_>, out: &mut Findings, fact: &Appended) {

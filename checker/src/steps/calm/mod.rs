@@ -16,9 +16,9 @@ use crate::evidence::history::SimTime;
 use crate::evidence::reply::{About, Reply};
 use crate::findings::{Findings, Source};
 use crate::registry::CALM_CLUSTER;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{LogRebuilt, Offloaded, PartitionChanged};
 use broker_types::{CoordinatorKind, NodeId, Observation, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A client or a node may wait this long on a connection that a fault has broken: `request.timeout.ms`.
@@ -38,21 +38,21 @@ pub(crate) struct Calm {
     /// Some node or link does not work now.
     is_faulty: bool,
     /// The nodes whose disks have had a fault.
-    bad_disks: BTreeSet<NodeId>,
+    bad_disks: LeanSet<NodeId>,
     /// The same for their requests to the object store.
-    bad_stores: BTreeSet<NodeId>,
+    bad_stores: LeanSet<NodeId>,
     /// The offset below which a replica may have to read the store.
-    offloaded: BTreeMap<TopicIdPartition, broker_types::Offset>,
+    offloaded: LeanMap<TopicIdPartition, broker_types::Offset>,
     /// When retention last moved a log start.
-    expired: BTreeMap<TopicIdPartition, SimTime>,
-    partitions: BTreeMap<TopicIdPartition, Partition>,
+    expired: LeanMap<TopicIdPartition, SimTime>,
+    partitions: LeanMap<TopicIdPartition, Partition>,
     /// When the partition of any coordinator last changed.
     coordinators_changed: SimTime,
     idle: expiry::Idle,
     /// When a node last reported something in a calm cluster.
     last_calm: Option<SimTime>,
     /// The brokers that were asked to stop, and are not in their controlled shutdown yet. With the time of their last lost leadership.
-    stopping: BTreeMap<NodeId, Option<SimTime>>,
+    stopping: LeanMap<NodeId, Option<SimTime>>,
     members: errors::Members,
     refusals: refusals::Refusals,
     traffic: waits::Traffic,

@@ -1,15 +1,15 @@
 //! A refused batch is the reason for the same error of the batch behind it, which must not overtake it (decision 0021).
 
 use crate::evidence::reply::Reply;
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, NodeId, ProducerId, ProducerStamp, TopicId, TopicName, increment_sequence};
-use std::collections::BTreeMap;
 
 /// A broker, a producer, and a partition with its topic.
 type Sequence = (NodeId, ProducerId, i32, (TopicId, TopicName));
 
 /// For each sequence whose latest batch got a retriable error: the batch that would follow, and the error.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Refusals(BTreeMap<Sequence, (ProducerStamp, ErrorCode)>);
+pub(super) struct Refusals(LeanMap<Sequence, (ProducerStamp, ErrorCode)>);
 
 impl Refusals {
     /// Returns the indexes of the results that repeat the error of the batch before. A retry needs a reason of its own.

@@ -6,8 +6,8 @@ use crate::evidence::history::SimTime;
 use crate::findings::Findings;
 use crate::registry::FETCH_PROGRESS;
 use crate::verdict::about;
+use broker_types::lean::LeanMap;
 use broker_types::{NodeId, Offset, TopicIdPartition};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How often a partition may be first in a request in vain: one fetch starts a read of the store, and a later one takes it.
@@ -16,7 +16,7 @@ const TURNS: usize = 2;
 const LEAST_TIME: Duration = Duration::from_secs(10);
 
 /// The partitions that each consumer has asked each broker for in vain.
-pub(super) type Waiting = BTreeMap<(String, NodeId), BTreeMap<TopicIdPartition, PassedOver>>;
+pub(super) type Waiting = LeanMap<(String, NodeId), LeanMap<TopicIdPartition, PassedOver>>;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PassedOver {
@@ -36,7 +36,7 @@ impl Calm {
         let Case { ctx, call, reply, .. } = case;
         let Some(consumer) = &reply.consumer else { return };
         let key = (consumer.clone(), call.broker);
-        let (former, mut waiting) = (self.waiting.remove(&key).unwrap_or_default(), BTreeMap::new());
+        let (former, mut waiting) = (self.waiting.remove(&key).unwrap_or_default(), LeanMap::new());
         let is_complete = reply.is_answered && reply.results.iter().all(|(_, code)| code.is_none());
         if !is_complete || !self.was_calm(case) {
             return;

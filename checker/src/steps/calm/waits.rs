@@ -6,9 +6,10 @@ use crate::evidence::history::SimTime;
 use crate::evidence::reply::Work;
 use crate::findings::{Findings, Source};
 use crate::registry::PROMPT_ANSWER;
+use broker_types::lean::LeanMap;
 use broker_types::observation::BecameLeader;
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 /// The request itself, and one for a task that waits for its own disk.
@@ -26,7 +27,7 @@ pub(super) struct Traffic {
     /// The latest appends of all nodes, each with the bytes before it.
     appends: VecDeque<(SimTime, u64)>,
     bytes: u64,
-    watermarks: BTreeMap<(TopicIdPartition, NodeId), VecDeque<(SimTime, Offset)>>,
+    watermarks: LeanMap<(TopicIdPartition, NodeId), VecDeque<(SimTime, Offset)>>,
 }
 
 fn remember<T>(recent: &mut VecDeque<T>, most: usize, new: T) {

@@ -5,18 +5,18 @@ use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
 use crate::findings::{Findings, Source};
 use crate::registry::COORDINATOR_ANSWER;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::TransactionChanged;
 use broker_types::{ErrorCode, GroupId, NodeId, Observation, ProducerEpoch, ProducerId, TransactionState};
-use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CoordinatorAnswers {
     /// When each node last reported that an offset of a group was replicated.
-    commits: BTreeMap<(NodeId, GroupId), SimTime>,
+    commits: LeanMap<(NodeId, GroupId), SimTime>,
     /// The epochs in which each producer has sent EndTxn. The requests of a producer that is missing here may be unknown.
-    ends: BTreeMap<ProducerId, BTreeSet<ProducerEpoch>>,
+    ends: LeanMap<ProducerId, LeanSet<ProducerEpoch>>,
     /// The open transactions of each node.
-    open: BTreeMap<(NodeId, ProducerId), ProducerEpoch>,
+    open: LeanMap<(NodeId, ProducerId), ProducerEpoch>,
 }
 
 impl CoordinatorAnswers {

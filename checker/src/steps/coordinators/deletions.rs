@@ -1,9 +1,9 @@
 //! When a group may have been deleted, as its clients see it.
 
 use crate::lineage::facts::Batch;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{CoordinatorFact, CoordinatorWrote};
 use broker_types::{GroupId, GroupState, LeaderEpoch, Offset};
-use std::collections::BTreeMap;
 
 #[derive(Clone, Debug)]
 struct Deletion {
@@ -16,7 +16,7 @@ struct Deletion {
 
 /// The deletions of groups that were written, by partition of `__consumer_offsets`.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Deletions(BTreeMap<i32, Vec<Deletion>>);
+pub(crate) struct Deletions(LeanMap<i32, Vec<Deletion>>);
 
 impl Deletions {
     pub(crate) fn wrote(&mut self, wrote: &CoordinatorWrote) {

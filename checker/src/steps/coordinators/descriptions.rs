@@ -6,13 +6,13 @@ use crate::evidence::history::SimTime;
 use crate::findings::{Checked, ensure};
 use crate::lineage::coordinator_losses::CoordinatorLosses;
 use crate::lineage::recent::Recent;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, MemberChanged};
 use broker_types::{
     CoordinatorKind, GroupId, GroupState, MemberId, NodeId, Observation, ProducerEpoch, ProducerId, TopicId,
     TopicIdPartition, TransactionState, TransactionalId,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 type Transaction = (ProducerId, ProducerEpoch, TransactionState);
 
@@ -20,15 +20,15 @@ type Transaction = (ProducerId, ProducerEpoch, TransactionState);
 #[derive(Clone, Debug, Default)]
 struct Group {
     states: Recent<Option<GroupChanged>>,
-    members: BTreeMap<MemberId, Recent<Option<MemberChanged>>>,
+    members: LeanMap<MemberId, Recent<Option<MemberChanged>>>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Coordinators {
-    groups: BTreeMap<(NodeId, GroupId), Group>,
+    groups: LeanMap<(NodeId, GroupId), Group>,
     /// `None` if the node has reported nothing since it loaded the id.
-    transactions: BTreeMap<(NodeId, TransactionalId), Recent<Option<Transaction>>>,
-    deleted_topics: BTreeSet<TopicId>,
+    transactions: LeanMap<(NodeId, TransactionalId), Recent<Option<Transaction>>>,
+    deleted_topics: LeanSet<TopicId>,
 }
 
 impl Coordinators {
@@ -104,7 +104,7 @@ impl Coordinators {
         if !states.flatten().any(is_it) {
             return Some(Err(wrong(format!("state {} in epoch {}", found.state, found.epoch.unwrap_or(-1)))));
         }
-        let ids: BTreeSet<_> = group.members.keys().chain(found.members.iter().map(|member| &member.id)).lean_collect();
+        let ids: LeanSet<_> = group.members.keys().chain(found.members.iter().map(|member| &member.id)).collect();
         let unknown = Recent::default();
         let results = ids.into_iter().filter_map(|id| {
             let (states, described) =
@@ -128,8 +128,8 @@ impl Coordinators {
             known.into_iter().filter(exists).eq(described.iter().filter(exists))
         };
         described.epoch.is_none_or(|epoch| epoch == known.epoch)
-            && are_equal(known.assigned.iter().chain(&known.revoking).lean_collect(), &described.owned)
-            && are_equal(known.target.iter().lean_collect(), &described.target)
+            && are_equal(known.assigned.iter().chain(&known.revoking).collect(), &described.owned)
+            && are_equal(known.target.iter().collect(), &described.target)
     }
 
     /// Groups that only have offsets are not reported, so the list may have more.

@@ -3,16 +3,16 @@
 use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::COORDINATOR_PER_EPOCH;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{CoordinatorLoaded, CoordinatorUnloaded};
 use broker_types::{CoordinatorKind, LeaderEpoch, NodeId};
-use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Epochs {
     /// The node that loaded a coordinator's partition in an epoch, and its incarnation.
-    loaded: BTreeMap<(CoordinatorKind, i32, LeaderEpoch), (NodeId, u32)>,
+    loaded: LeanMap<(CoordinatorKind, i32, LeaderEpoch), (NodeId, u32)>,
     /// The partitions that each node serves now.
-    active: BTreeMap<(NodeId, CoordinatorKind, i32), LeaderEpoch>,
+    active: LeanMap<(NodeId, CoordinatorKind, i32), LeaderEpoch>,
 }
 
 impl Epochs {

@@ -2,10 +2,9 @@
 
 use crate::findings::{Findings, Source};
 use crate::registry::{COMMIT_FENCING, CheckInfo, GROUP_EPOCH_MONOTONE, SINGLE_OWNER, STABLE_GROUP};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::observation::{GroupChanged, MemberChanged, OffsetCommitted};
 use broker_types::{GroupId, GroupState, LeaderEpoch, MemberId, TopicIdPartition};
-use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Group {
@@ -13,9 +12,9 @@ pub(super) struct Group {
     coordinator_epoch: LeaderEpoch,
     /// It uses the classic protocol. Members of both protocols can share a KIP-848 group.
     is_classic: bool,
-    members: BTreeMap<MemberId, MemberChanged>,
+    members: LeanMap<MemberId, MemberChanged>,
     /// The member that may read each partition. Also in `members`; here, a change looks only at its own partitions.
-    owners: BTreeMap<TopicIdPartition, Owner>,
+    owners: LeanMap<TopicIdPartition, Owner>,
     /// The epoch in which it was loaded as given. Compaction may have removed the targets of that epoch.
     given_epoch: Option<i32>,
     /// Its last generation as a classic group. An upgrade keeps the assignment of that, which no coordinator has computed.
@@ -169,7 +168,7 @@ impl Group {
     /// In a stable group, every member has the group's epoch and exactly its target, and no two targets overlap.
     fn check_stable(&self, source: Source<'_>, out: &mut Findings, group: &GroupId) {
         out.opportunity(STABLE_GROUP, 1);
-        let mut targets: BTreeMap<TopicIdPartition, &MemberId> = BTreeMap::new();
+        let mut targets: LeanMap<TopicIdPartition, &MemberId> = LeanMap::new();
         for MemberChanged { member, epoch, assigned, revoking, target, .. } in self.members.values() {
             let mut violation = |what: &dyn Fn() -> String| {
                 let what = || format!("it is stable in epoch {}, but {}", self.epoch, what());

@@ -13,13 +13,13 @@ use crate::findings::{Findings, Source};
 use crate::lineage::facts::{Batch, Facts};
 use crate::lineage::log_model::Runs;
 use crate::registry::{Evidence, LOADED_STATE};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{
     CoordinatorFact, CoordinatorRestored, ShareKey, StoredShare, TransactionChanged, TransactionMarker,
 };
 use broker_types::{
     CoordinatorKind, GroupId, LeaderEpoch, NodeId, Observation, Offset, ReplicaRole, TopicId, TransactionalId,
 };
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A partition of a coordinator's topic.
 pub(crate) type Home = (CoordinatorKind, i32);
@@ -27,14 +27,14 @@ pub(crate) type Home = (CoordinatorKind, i32);
 /// The groups and transactions in a log.
 #[derive(Clone, Debug, Default)]
 struct State {
-    groups: BTreeMap<GroupId, Group>,
-    transactions: BTreeMap<TransactionalId, TransactionChanged>,
-    shares: BTreeMap<ShareKey, Box<StoredShare>>,
+    groups: LeanMap<GroupId, Group>,
+    transactions: LeanMap<TransactionalId, TransactionChanged>,
+    shares: LeanMap<ShareKey, Box<StoredShare>>,
 }
 
 impl State {
     /// Checks that a fact can follow, and applies it.
-    fn apply(&mut self, source: Source<'_>, out: &mut Findings, deleted: &BTreeSet<TopicId>, fact: &CoordinatorFact) {
+    fn apply(&mut self, source: Source<'_>, out: &mut Findings, deleted: &LeanSet<TopicId>, fact: &CoordinatorFact) {
         match fact {
             CoordinatorFact::Group(fact) => self.group(&fact.group).changed(source, out, fact),
             CoordinatorFact::Member(fact) => self.group(&fact.group).member_changed(source, out, fact),
@@ -61,7 +61,7 @@ impl State {
     }
 
     /// The first difference between this loaded state and the replay of its log.
-    fn difference(&self, replay: &State, deleted: &BTreeSet<TopicId>) -> Option<[String; 2]> {
+    fn difference(&self, replay: &State, deleted: &LeanSet<TopicId>) -> Option<[String; 2]> {
         if let Some(key) =
             self.shares.keys().chain(replay.shares.keys()).find(|key| self.shares.get(key) != replay.shares.get(key))
         {
@@ -93,12 +93,12 @@ struct Coordinator {
 /// All coordinators and their logs.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Logs {
-    facts: BTreeMap<Home, Facts>,
-    coordinators: BTreeMap<(NodeId, Home), Coordinator>,
+    facts: LeanMap<Home, Facts>,
+    coordinators: LeanMap<(NodeId, Home), Coordinator>,
     /// The newest epoch in which each partition was loaded.
-    newest: BTreeMap<Home, LeaderEpoch>,
+    newest: LeanMap<Home, LeaderEpoch>,
     producers: Producers,
-    deleted_topics: BTreeSet<TopicId>,
+    deleted_topics: LeanSet<TopicId>,
 }
 
 impl Logs {
@@ -270,7 +270,7 @@ impl Logs {
     }
 }
 
-fn replay(source: Source<'_>, deleted: &BTreeSet<TopicId>, path: &[&Batch]) -> (State, Offsets) {
+fn replay(source: Source<'_>, deleted: &LeanSet<TopicId>, path: &[&Batch]) -> (State, Offsets) {
     let (mut state, mut offsets) = (State::default(), Offsets::default());
     // Each fact was judged when it was appended.
     let mut ignored = None;

@@ -5,9 +5,9 @@ use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
 use crate::findings::Findings;
 use crate::registry::OFFSET_ANSWERS;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{CoordinatorFact, StoredOffset};
 use broker_types::{GroupId, Offset, ProducerId, TopicId, TopicPartition};
-use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) type Key = (GroupId, TopicPartition);
 
@@ -20,9 +20,9 @@ struct Value {
 /// The replay of the offsets in a log. Of two committed offsets the later record counts, whatever the order of their markers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Offsets {
-    committed: BTreeMap<Key, Value>,
+    committed: LeanMap<Key, Value>,
     /// The offsets in open transactions that no later record has replaced, in the order of the log. No list is empty.
-    pending: BTreeMap<Key, Vec<(ProducerId, Value)>>,
+    pending: LeanMap<Key, Vec<(ProducerId, Value)>>,
 }
 
 impl Offsets {
@@ -96,12 +96,12 @@ type Change = (Option<SimTime>, Option<Value>);
 pub(super) struct History {
     pub(super) unloaded_at: Option<SimTime>,
     latest: Offsets,
-    changes: BTreeMap<Key, Vec<Change>>,
+    changes: LeanMap<Key, Vec<Change>>,
 }
 
 impl History {
     pub(super) fn new(loaded: Offsets) -> Self {
-        let mut changes = BTreeMap::new();
+        let mut changes = LeanMap::new();
         for (key, value) in &loaded.committed {
             changes.insert(key.clone(), vec![(None, Some(*value))]);
         }
@@ -131,7 +131,7 @@ impl History {
 /// A fetch returns what the log of its coordinator had committed at some moment of the call. `coordinators` are those of the
 /// broker that answered, oldest first.
 pub(super) fn check_fetch(
-    (ctx, deleted_topics): (&Context, &BTreeSet<TopicId>),
+    (ctx, deleted_topics): (&Context, &LeanSet<TopicId>),
     out: &mut Findings,
     call: Call,
     coordinators: &[History],

@@ -7,17 +7,17 @@ use crate::evidence::history::SimTime;
 use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::{LOG_DIRECTORIES, RECOVERED_LOG};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::ReplicaDamaged;
 use broker_types::{NodeId, Observation, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Directories {
     /// What the current process of each broker has reported.
-    brokers: BTreeMap<NodeId, Broker>,
+    brokers: LeanMap<NodeId, Broker>,
     /// The replicas whose files a fault has changed.
-    pub(crate) damaged: BTreeSet<(NodeId, TopicIdPartition)>,
+    pub(crate) damaged: LeanSet<(NodeId, TopicIdPartition)>,
     /// The start of the last calm time in which the leaders on bad disks were checked.
     checked: Option<SimTime>,
 }
@@ -25,11 +25,11 @@ pub(crate) struct Directories {
 #[derive(Clone, Debug, Default)]
 struct Broker {
     /// What it has led. A broker with one directory reports no places.
-    led: BTreeSet<TopicIdPartition>,
-    placed: BTreeMap<TopicIdPartition, u32>,
-    failed: BTreeSet<u32>,
+    led: LeanSet<TopicIdPartition>,
+    placed: LeanMap<TopicIdPartition, u32>,
+    failed: LeanSet<u32>,
     /// Since when each replica has been offline.
-    offline: BTreeMap<TopicIdPartition, SimTime>,
+    offline: LeanMap<TopicIdPartition, SimTime>,
 }
 
 impl Directories {
@@ -149,7 +149,7 @@ impl Directories {
             }
             let waited =
                 |since: SimTime| Duration::from_nanos(source.at.0.saturating_sub(since.max(around.calm_since()).0));
-            for (partition, since) in broker.offline.extract_if(.., |_, since| waited(*since) > limit) {
+            for (partition, since) in broker.offline.extract_if(|_, since| waited(*since) > limit) {
                 out.opportunity(LOG_DIRECTORIES, 1);
                 if known.current(partition).is_some_and(|registration| registration.leader == Some(*node)) {
                     out.violation(LOG_DIRECTORIES, source, || {

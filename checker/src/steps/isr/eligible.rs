@@ -7,26 +7,26 @@ use crate::findings::{Findings, Source};
 use crate::registry::ELIGIBLE_LEADERS;
 use crate::steps::replication::replica_set::ReplicaSet;
 use crate::verdict::about;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{FeatureChanged, PartitionChanged};
 use broker_types::{NodeId, TopicIdPartition};
 use checker_histories::Proof;
-use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EligibleLeaders {
     is_enabled: bool,
     /// Brokers whose current process followed a clean shutdown, or is their first.
-    clean: BTreeSet<NodeId>,
+    clean: LeanSet<NodeId>,
     /// Brokers whose unclean shutdown the controller cannot know yet. They may have opened their logs already.
-    unregistered: BTreeSet<NodeId>,
+    unregistered: LeanSet<NodeId>,
     /// Brokers whose registration a request on its way may remove.
-    pub(crate) unregistering: BTreeSet<NodeId>,
+    pub(crate) unregistering: LeanSet<NodeId>,
     /// Brokers without a process that has found the controller. A registration of one is a late request of a former process, which
     /// names no clean shutdown of the last one.
-    pub(crate) silent: BTreeSet<NodeId>,
+    pub(crate) silent: LeanSet<NodeId>,
     /// Findings about such a broker that is no longer eligible. Its registration would be the next record.
     unexplained: Vec<(NodeId, SimTime, Proof)>,
-    partitions: BTreeMap<TopicIdPartition, Candidates>,
+    partitions: LeanMap<TopicIdPartition, Candidates>,
 }
 
 #[derive(Clone, Debug)]

@@ -6,10 +6,10 @@ use crate::findings::{Findings, Source};
 use crate::registry::{ISR_COMPLETE, ISR_PROPOSAL};
 use crate::steps::replication::replica_set::ReplicaSet;
 use crate::verdict::about;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::observation::{BrokerRegistered, IsrCommitted, IsrProposed, PartitionChanged};
 use broker_types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, TopicIdPartition};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// Proposals remembered per partition. A leader has one in flight at a time, and may repeat it.
 const REMEMBERED: usize = 16;
@@ -26,13 +26,13 @@ struct Proposal {
 /// The latest proposals of each partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Proposals {
-    latest: BTreeMap<TopicIdPartition, VecDeque<Proposal>>,
+    latest: LeanMap<TopicIdPartition, VecDeque<Proposal>>,
     /// The number of proposals so far.
     count: u64,
     /// The number of the last proposal of each partition with each member.
-    last_with: BTreeMap<(TopicIdPartition, NodeId), u64>,
+    last_with: LeanMap<(TopicIdPartition, NodeId), u64>,
     /// The epoch of each broker, and the number of proposals before it.
-    registered: BTreeMap<NodeId, (BrokerEpoch, u64)>,
+    registered: LeanMap<NodeId, (BrokerEpoch, u64)>,
 }
 
 fn sorted(isr: &[NodeId]) -> Vec<NodeId> {

@@ -3,20 +3,19 @@
 use crate::findings::{Findings, Source};
 use crate::registry::REASSIGNMENT;
 use crate::verdict::about;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{PartitionChanged, ReplicaRemoved};
 use broker_types::{NodeId, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reassignments {
-    current: BTreeMap<TopicIdPartition, PartitionChanged>,
+    current: LeanMap<TopicIdPartition, PartitionChanged>,
     /// The replicas that a partition has ever lost. Their brokers can learn of that at any later time.
-    removed: BTreeSet<(TopicIdPartition, NodeId)>,
+    removed: LeanSet<(TopicIdPartition, NodeId)>,
 }
 
-fn without(all: &[NodeId], others: &[NodeId]) -> BTreeSet<NodeId> {
-    all.iter().copied().filter(|one| !others.contains(one)).lean_collect()
+fn without(all: &[NodeId], others: &[NodeId]) -> LeanSet<NodeId> {
+    all.iter().copied().filter(|one| !others.contains(one)).collect()
 }
 
 fn is_moving(fact: &PartitionChanged) -> bool {

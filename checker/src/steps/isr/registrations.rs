@@ -15,12 +15,12 @@ use crate::registry::{
     REGISTRATION_EPOCHS,
 };
 use crate::verdict::about;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{
     BecameLeader, BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, PartitionChanged, TopicDeleted,
 };
 use broker_types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, TopicIdPartition};
 use checker_histories::Proof;
-use std::collections::BTreeMap;
 
 /// The largest number of registrations that are remembered, over all partitions.
 const REMEMBERED: usize = 400_000;
@@ -55,14 +55,14 @@ struct Takeover {
 /// The current registration of each partition and broker, and all former ones of partitions.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Registrations {
-    partitions: BTreeMap<TopicIdPartition, Registration>,
-    brokers: BTreeMap<NodeId, BrokerState>,
+    partitions: LeanMap<TopicIdPartition, Registration>,
+    brokers: LeanMap<NodeId, BrokerState>,
     /// Fenced brokers that must soon have left their ISRs, oldest first.
     fenced: Vec<Fenced>,
-    all: BTreeMap<(TopicIdPartition, PartitionEpoch), Registration>,
+    all: LeanMap<(TopicIdPartition, PartitionEpoch), Registration>,
     takeovers: Vec<Takeover>,
     /// Brokers in a controlled shutdown, by the broker epoch in which it began.
-    shutting_down: BTreeMap<NodeId, BrokerEpoch>,
+    shutting_down: LeanMap<NodeId, BrokerEpoch>,
 }
 
 impl Registrations {
@@ -127,7 +127,7 @@ impl Registrations {
 
     /// Every broker that became leader was registered as leader of that epoch.
     fn check_takeovers(&self, ctx: &Context, out: &mut Findings) {
-        let mut registered: BTreeMap<(TopicIdPartition, LeaderEpoch), Option<NodeId>> = BTreeMap::new();
+        let mut registered: LeanMap<(TopicIdPartition, LeaderEpoch), Option<NodeId>> = LeanMap::new();
         for ((partition, _), known) in &self.all {
             // The first registration of an epoch counts: the leader changes only with the epoch.
             registered.entry((*partition, known.leader_epoch)).or_insert(known.leader);

@@ -13,11 +13,10 @@ use crate::registry::{AUTHORIZATION, DESCRIBED_STATE, LOG_ANSWERS, QUOTAS, REQUE
 use crate::steps::coordinators::descriptions::Coordinators;
 use crate::steps::replication::partitions::Partitions;
 use crate::verdict::about;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::PartitionChanged;
 use broker_types::{LeaderEpoch, NodeId, Observation, TopicIdPartition};
 use replica::Asked;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A new client may use the quota of Kafka's 11 samples at once.
 const QUOTA_WINDOW_MS: u128 = 11_000;
@@ -26,11 +25,11 @@ const FASTEST_CLOCK: u128 = 2;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Queries {
-    registrations: BTreeMap<(TopicIdPartition, LeaderEpoch), Vec<PartitionChanged>>,
+    registrations: LeanMap<(TopicIdPartition, LeaderEpoch), Vec<PartitionChanged>>,
     /// Nodes whose replicas and coordinators end before their connections close.
-    stopping: BTreeSet<NodeId>,
+    stopping: LeanSet<NodeId>,
     /// The voters that leaders have written to the metadata log.
-    recorded_voters: BTreeSet<BTreeSet<NodeId>>,
+    recorded_voters: LeanSet<LeanSet<NodeId>>,
 }
 
 impl Queries {
@@ -40,7 +39,7 @@ impl Queries {
                 return self.registrations.entry((fact.partition, fact.leader_epoch)).or_default().push(fact.clone());
             }
             Observation::QuorumVoters(fact) => {
-                self.recorded_voters.insert(fact.ids().into_iter().lean_collect());
+                self.recorded_voters.insert(fact.ids().into_iter().collect());
                 None
             }
             Observation::QuorumLeader(_) | Observation::QuorumFollower(_) => Some(TopicIdPartition::METADATA),
@@ -135,7 +134,7 @@ impl Queries {
             Answer::OutOfRange { partition, offset } => replica(*partition)?.check_out_of_range(call, *offset),
             Answer::Partition(described) => self.check_partition(ctx, described),
             Answer::Quorum { leader, voters, .. }
-                if !self.recorded_voters.contains(voters)
+                if !self.recorded_voters.contains(&voters.iter().copied().collect::<LeanSet<_>>())
                     && (!voters.iter().eq(&ctx.voters) || !voters.contains(leader)) =>
             {
                 Some(Err([

@@ -8,9 +8,8 @@
 //! | the last batch of a producer | never, unless producers can expire; its records can |
 
 use super::{Log, StoredBatch, StoredRecord};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{Offset, ProducerId};
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// One new segment, which replaces the offsets `range`.
@@ -32,9 +31,9 @@ pub(crate) fn mistake(log: Log<'_>, new: &Rewrite<'_>) -> Option<(Offset, String
 /// The log before the cleaning, from its start on.
 struct Old<'a> {
     log: Log<'a>,
-    batches: BTreeMap<Offset, &'a StoredBatch>,
+    batches: LeanMap<Offset, &'a StoredBatch>,
     /// The batches of aborted transactions.
-    aborted: BTreeSet<Offset>,
+    aborted: LeanSet<Offset>,
     /// The last stable offset.
     stable: Offset,
 }
@@ -42,9 +41,9 @@ struct Old<'a> {
 impl<'a> Old<'a> {
     fn read(log: Log<'a>) -> Self {
         let all = log.segments.iter().flat_map(|segment| &segment.batches);
-        let batches: BTreeMap<_, _> = all.map(|batch| (batch.base, batch)).lean_collect();
-        let mut open: BTreeMap<ProducerId, Vec<&StoredBatch>> = BTreeMap::new();
-        let mut aborted = BTreeSet::new();
+        let batches: LeanMap<_, _> = all.map(|batch| (batch.base, batch)).collect();
+        let mut open: LeanMap<ProducerId, Vec<&StoredBatch>> = LeanMap::new();
+        let mut aborted = LeanSet::new();
         for batch in batches.values().filter(|batch| batch.is_transactional && batch.last < log.high_watermark) {
             let Some(producer) = batch.producer else { continue };
             if batch.is_control {
@@ -60,14 +59,14 @@ impl<'a> Old<'a> {
     }
 
     /// The last record of each key that may replace earlier ones.
-    fn successors(&self) -> BTreeMap<&'a [u8], Offset> {
+    fn successors(&self) -> LeanMap<&'a [u8], Offset> {
         let Log { now, rules, .. } = self.log;
         let counts = |batch: &&&StoredBatch| {
             let is_old = rules.min_lag_ms == 0 || now.saturating_sub(batch.max_timestamp) >= rules.min_lag_ms;
             is_old && !batch.is_control && batch.last < self.stable && !self.aborted.contains(&batch.base)
         };
         let records = self.batches.values().filter(counts).flat_map(|batch| &batch.records);
-        records.filter_map(|record| Some((record.key.as_deref()?, record.offset))).lean_collect()
+        records.filter_map(|record| Some((record.key.as_deref()?, record.offset))).collect()
     }
 
     fn has_passed(&self, batch: &StoredBatch) -> Result<(), String> {
@@ -108,13 +107,13 @@ fn find(batch: &StoredBatch, offset: Offset) -> Option<&StoredRecord> {
 
 /// Finds something that had to stay.
 fn removed(old: &Old<'_>, new: &Rewrite<'_>) -> Option<(Offset, String)> {
-    let kept: BTreeMap<Offset, &StoredBatch> = new.batches.iter().map(|batch| (batch.base, batch)).lean_collect();
+    let kept: LeanMap<Offset, &StoredBatch> = new.batches.iter().map(|batch| (batch.base, batch)).collect();
     let successors = old.successors();
-    let last_batches: BTreeMap<ProducerId, Offset> =
-        old.batches.values().filter_map(|batch| Some((batch.producer?, batch.base))).lean_collect();
+    let last_batches: LeanMap<ProducerId, Offset> =
+        old.batches.values().filter_map(|batch| Some((batch.producer?, batch.base))).collect();
     // What a consumer has read of the new log so far.
-    let mut keys: BTreeMap<&[u8], Offset> = BTreeMap::new();
-    let mut open: BTreeMap<ProducerId, Offset> = BTreeMap::new();
+    let mut keys: LeanMap<&[u8], Offset> = LeanMap::new();
+    let mut open: LeanMap<ProducerId, Offset> = LeanMap::new();
     for batch in old.batches.range(..new.range.end).map(|(_, batch)| *batch).filter(|batch| batch.last >= old.log.start)
     {
         let remains = if batch.base < new.range.start { Some(batch) } else { kept.get(&batch.base).copied() };

@@ -2,7 +2,7 @@
 
 use super::StoredSegment;
 use broker_types::Offset;
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 
 /// The type in the first two bytes of a key. The other bytes name the group and the partition.
 const SNAPSHOT: [u8; 2] = [0, 0];
@@ -10,7 +10,7 @@ const SNAPSHOT: [u8; 2] = [0, 0];
 /// The first record below `start` that a coordinator needs to load the state at `committed`.
 pub(crate) fn first_needed(segments: &[StoredSegment], start: Offset, committed: Offset) -> Option<Offset> {
     let records = segments.iter().flat_map(|segment| &segment.batches).flat_map(|batch| &batch.records);
-    let mut needed = BTreeMap::new();
+    let mut needed = LeanMap::new();
     for record in records.take_while(|record| record.offset < committed.max(start)) {
         let Some((kind, share)) = record.key.as_deref().and_then(<[u8]>::split_first_chunk) else { continue };
         if *kind == SNAPSHOT {

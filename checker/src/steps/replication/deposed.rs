@@ -7,8 +7,8 @@ use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::DEPOSED_LEADER;
 use crate::verdict::about;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A leader of the quorum resigns 1.5 fetch timeouts after the last fetch. Fetches that were held up can start that time again.
@@ -21,18 +21,18 @@ const UPDATE_INTERVAL_NS: u64 = 400_000_000;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Deposed {
     /// The voters that act as leaders: the epoch, and since when each has worked next to a successor.
-    voters: BTreeMap<NodeId, (LeaderEpoch, Option<SimTime>)>,
+    voters: LeanMap<NodeId, (LeaderEpoch, Option<SimTime>)>,
     newest_quorum_epoch: LeaderEpoch,
     /// False only if all of `voters` have the newest epoch.
     may_have_deposed_voter: bool,
     /// The highest high watermark of the metadata log.
     committed: Offset,
-    brokers: BTreeMap<NodeId, BTreeMap<TopicIdPartition, Replaced>>,
+    brokers: LeanMap<NodeId, LeanMap<TopicIdPartition, Replaced>>,
     /// The epochs in which the current process of each broker leads.
-    leaders: BTreeMap<TopicIdPartition, BTreeMap<NodeId, LeaderEpoch>>,
-    incarnations: BTreeMap<NodeId, u32>,
+    leaders: LeanMap<TopicIdPartition, LeanMap<NodeId, LeaderEpoch>>,
+    incarnations: LeanMap<NodeId, u32>,
     /// Brokers in a controlled shutdown that may not close their logs so far.
-    draining: BTreeSet<NodeId>,
+    draining: LeanSet<NodeId>,
 }
 
 /// A broker that acts as leader of a partition which has a later epoch.

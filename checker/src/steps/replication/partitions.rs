@@ -2,15 +2,15 @@
 
 use super::replica_set::ReplicaSet;
 use crate::evidence::history::SimTime;
+use broker_types::lean::LeanMap;
 use broker_types::{CoordinatorKind, NodeId, TopicIdPartition};
-use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Partitions {
-    positions: BTreeMap<TopicIdPartition, usize>,
+    positions: LeanMap<TopicIdPartition, usize>,
     pub(crate) sets: Vec<ReplicaSet>,
     /// The partition with the records of each coordinator.
-    pub(crate) homes: BTreeMap<(CoordinatorKind, i32), TopicIdPartition>,
+    pub(crate) homes: LeanMap<(CoordinatorKind, i32), TopicIdPartition>,
     /// The partition looked up last: observations come in bursts.
     latest: Option<(TopicIdPartition, usize)>,
     /// Batches remembered, over all partitions.

@@ -4,9 +4,9 @@ use crate::evidence::conditions::VoterList;
 use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::{QUORUM_EPOCH_MONOTONE, QUORUM_LEADER_PER_EPOCH, QUORUM_ROLES, QUORUM_VOTE};
+use broker_types::lean::LeanMap;
 use broker_types::observation::{QuorumCandidate, QuorumEpoch, QuorumProspective, QuorumResigned, QuorumVote};
 use broker_types::{LeaderEpoch, NodeId};
-use std::collections::BTreeMap;
 
 /// One incarnation of a node.
 type Process = (NodeId, u32);
@@ -14,14 +14,14 @@ type Process = (NodeId, u32);
 /// Leaders, votes and epochs, as nodes reported them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Quorum {
-    leaders: BTreeMap<LeaderEpoch, KnownLeader>,
-    winners: BTreeMap<LeaderEpoch, Process>,
-    votes: BTreeMap<(NodeId, LeaderEpoch), NodeId>,
-    epochs: BTreeMap<NodeId, LeaderEpoch>,
+    leaders: LeanMap<LeaderEpoch, KnownLeader>,
+    winners: LeanMap<LeaderEpoch, Process>,
+    votes: LeanMap<(NodeId, LeaderEpoch), NodeId>,
+    epochs: LeanMap<NodeId, LeaderEpoch>,
     /// The epoch in which each node last asked for pre-votes, and its incarnation.
-    prospective: BTreeMap<NodeId, (LeaderEpoch, u32)>,
+    prospective: LeanMap<NodeId, (LeaderEpoch, u32)>,
     /// The epoch in which each node was last a candidate, and its incarnation.
-    candidates: BTreeMap<NodeId, (LeaderEpoch, u32)>,
+    candidates: LeanMap<NodeId, (LeaderEpoch, u32)>,
 }
 
 #[derive(Clone, Copy, Debug)]

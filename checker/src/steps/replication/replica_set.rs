@@ -25,10 +25,10 @@ use crate::registry::{
     METADATA_LEADER_COMPLETENESS, METADATA_LOG_MATCHING, QUORUM_HIGH_WATERMARK, QUORUM_LEADER_PER_EPOCH,
 };
 use crate::verdict::about;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{BecameFollower, BecameLeader, PartitionChanged};
 use broker_types::{CoordinatorKind, LeaderEpoch, NodeId, Offset, TopicIdPartition};
 use progress::Progress;
-use std::collections::BTreeMap;
 use voter_changes::VoterChanges;
 
 /// A broker that acts as leader. A deposed leader does so until it learns of its successor.
@@ -59,16 +59,16 @@ pub(crate) struct ReplicaSet {
     /// The highest high watermark that any leader set.
     pub(crate) highest_watermark: Offset,
     /// The last one of each leader epoch.
-    watermark_of_epoch: BTreeMap<LeaderEpoch, Offset>,
+    watermark_of_epoch: LeanMap<LeaderEpoch, Offset>,
     /// The logs that reassignments have removed, each with the newest leader epoch at that time.
     removed_logs: Vec<(NodeId, LeaderEpoch, Runs)>,
     /// In the metadata log: what is safe on the disk of each voter, where that is known.
-    pub(crate) safe_ends: BTreeMap<NodeId, Offset>,
+    pub(crate) safe_ends: LeanMap<NodeId, Offset>,
     /// In the metadata log: where the log of a voter ended when it last lost its disk.
-    wiped_ends: BTreeMap<NodeId, Offset>,
+    wiped_ends: LeanMap<NodeId, Offset>,
     voter_changes: VoterChanges,
     /// The node that appended as leader in each epoch, and its incarnation.
-    appenders: BTreeMap<LeaderEpoch, (NodeId, u32)>,
+    appenders: LeanMap<LeaderEpoch, (NodeId, u32)>,
     newest_appender: Option<(LeaderEpoch, NodeId, u32)>,
     leaders: Vec<ActingLeader>,
     /// The coordinator whose state is in this partition.
@@ -96,12 +96,12 @@ impl ReplicaSet {
             gave_up_for: None,
             differs_by_cleaning: false,
             highest_watermark: Offset::ZERO,
-            watermark_of_epoch: BTreeMap::new(),
+            watermark_of_epoch: LeanMap::new(),
             removed_logs: Vec::new(),
-            safe_ends: BTreeMap::new(),
-            wiped_ends: BTreeMap::new(),
+            safe_ends: LeanMap::new(),
+            wiped_ends: LeanMap::new(),
             voter_changes: VoterChanges::default(),
-            appenders: BTreeMap::new(),
+            appenders: LeanMap::new(),
             newest_appender: None,
             leaders: Vec::new(),
             coordinator: None,

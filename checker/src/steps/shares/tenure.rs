@@ -3,10 +3,10 @@
 use crate::SimTime;
 use crate::findings::{Findings, Source};
 use crate::registry::{SHARE_ANSWERS, SHARE_COUNTS, SHARE_HOLDER};
+use broker_types::lean::LeanMap;
 use broker_types::observation::{Acknowledgement, Delivery, ShareChanged, ShareEvent, Unlock};
 use broker_types::{MemberId, MonoTime, Offset};
 use rangemap::{RangeMap, RangeSet};
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 
@@ -60,7 +60,7 @@ pub(crate) struct Tenure {
     /// The fetches since the last event that left its records aside, and when the first of them was sent.
     pub(crate) passed_over: Option<(usize, SimTime)>,
     /// When each member's records were last stored or renewed. Kept across loads, like the next field.
-    confirmed: BTreeMap<MemberId, RangeMap<Offset, SimTime>>,
+    confirmed: LeanMap<MemberId, RangeMap<Offset, SimTime>>,
     highest_start: Offset,
 }
 

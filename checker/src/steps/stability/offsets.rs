@@ -7,8 +7,8 @@ use crate::findings::Findings;
 use crate::lineage::log::{End, Log};
 use crate::lineage::partition::Partition;
 use crate::registry::UNSTABLE_OFFSETS;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{GroupId, LeaderEpoch, Offset, ProducerId, TopicPartition};
-use std::collections::{BTreeMap, BTreeSet};
 
 type Key = (GroupId, TopicPartition);
 
@@ -23,9 +23,9 @@ struct Pending {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PendingOffsets {
     /// The last commit of each producer.
-    commits: BTreeMap<Key, BTreeMap<ProducerId, Pending>>,
+    commits: LeanMap<Key, LeanMap<ProducerId, Pending>>,
     /// Pending offsets are deleted with their topic, at a time that is not observed.
-    pub(crate) deleted_topics: BTreeSet<String>,
+    pub(crate) deleted_topics: LeanSet<String>,
 }
 
 /// Whether the last marker of `producer` in the log was written at `time` or later.

@@ -3,9 +3,8 @@
 use super::describe;
 use crate::evidence::end_state::{BatchEnd, ReplicaEnd};
 use crate::evidence::end_state::{LastBatch, ProducerRow, SnapshotEnd};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{Offset, ProducerId, increment_sequence};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Legal differences between snapshots and batches.
 #[derive(Clone, Copy)]
@@ -33,9 +32,9 @@ pub(super) fn check(
     let kept_from = kept.first().map_or(log_end, |first| first.base);
     let leeway = Leeway { kept_from, expires, deleted };
     let mut batches = kept.iter().peekable();
-    let mut replayed = BTreeMap::new();
+    let mut replayed = LeanMap::new();
     // The producers with a batch that was not deleted.
-    let mut required = BTreeSet::new();
+    let mut required = LeanSet::new();
     let (mut compared, mut wrong) = (0, None);
     for snapshot in snapshots {
         while let Some(batch) = batches.next_if(|batch| batch.last < snapshot.end) {
@@ -60,7 +59,7 @@ pub(super) fn check(
 }
 
 /// Applies the next batch of the log.
-fn replay(producers: &mut BTreeMap<ProducerId, ProducerRow>, batch: &BatchEnd) {
+fn replay(producers: &mut LeanMap<ProducerId, ProducerRow>, batch: &BatchEnd) {
     let Some(stamp) = batch.producer else { return };
     let row = producers.entry(stamp.id).or_insert(ProducerRow {
         id: stamp.id,
@@ -89,11 +88,11 @@ fn replay(producers: &mut BTreeMap<ProducerId, ProducerRow>, batch: &BatchEnd) {
 
 fn difference(
     rows: &[ProducerRow],
-    replayed: &BTreeMap<ProducerId, ProducerRow>,
-    required: &BTreeSet<ProducerId>,
+    replayed: &LeanMap<ProducerId, ProducerRow>,
+    required: &LeanSet<ProducerId>,
     leeway: Leeway,
 ) -> Option<String> {
-    let written: BTreeMap<ProducerId, &ProducerRow> = rows.iter().map(|row| (row.id, row)).lean_collect();
+    let written: LeanMap<ProducerId, &ProducerRow> = rows.iter().map(|row| (row.id, row)).collect();
     if written.len() < rows.len() {
         return Some(format!("has {} entries for {} producers", rows.len(), written.len()));
     }

@@ -9,9 +9,9 @@ use crate::evidence::context::Context;
 use crate::evidence::history::SimTime;
 use crate::findings::Findings;
 use crate::registry::{REBALANCE_TIMEOUT, SESSION_TIMEOUT};
+use broker_types::lean::LeanMap;
 use broker_types::observation::{GroupChanged, MemberChanged};
 use broker_types::{GroupId, MemberId};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The sessions that may pass until a silent classic group is empty. A member's session starts again with the response to a
@@ -31,7 +31,7 @@ struct Activity {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Requests {
     all: Activity,
-    members: BTreeMap<MemberId, Activity>,
+    members: LeanMap<MemberId, Activity>,
 }
 
 impl Requests {
@@ -96,7 +96,7 @@ struct Member {
 pub(super) struct Group {
     /// `None` in a KIP-848 group.
     pub(super) generation: Option<i32>,
-    members: BTreeMap<MemberId, Member>,
+    members: LeanMap<MemberId, Member>,
 }
 
 impl Group {

@@ -15,9 +15,9 @@ use crate::lineage::coordinator_losses::CoordinatorLosses;
 use crate::registry::CheckInfo;
 use crate::steps::replication::partitions::Partitions;
 use crate::steps::replication::replica_set::ReplicaSet;
+use broker_types::lean::LeanMap;
 use broker_types::{CoordinatorKind, GroupId, LeaderEpoch, NodeId, Observation, TransactionalId};
 use groups::{Group, Requests};
-use std::collections::BTreeMap;
 use std::time::Duration;
 use transactions::{DecidedTransactions, OpenTransactions};
 
@@ -27,10 +27,10 @@ const INTERVAL_NS: u64 = 100_000_000;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Timeouts {
     /// The newest coordinator of each partition.
-    coordinators: BTreeMap<(CoordinatorKind, i32), Coordinator>,
-    requests: BTreeMap<GroupId, Requests>,
+    coordinators: LeanMap<(CoordinatorKind, i32), Coordinator>,
+    requests: LeanMap<GroupId, Requests>,
     /// The longest timeout that a producer of each id asked for.
-    transaction_timeouts: BTreeMap<TransactionalId, Duration>,
+    transaction_timeouts: LeanMap<TransactionalId, Duration>,
     next_check: SimTime,
 }
 
@@ -42,7 +42,7 @@ struct Coordinator {
     watch: Option<Watch>,
     /// Its ISR was too small at some time. As in Kafka, a classic group goes on if its record is refused.
     may_lack_records: bool,
-    groups: BTreeMap<GroupId, Group>,
+    groups: LeanMap<GroupId, Group>,
     transactions: OpenTransactions,
     decided: DecidedTransactions,
 }

@@ -8,9 +8,9 @@ use crate::findings::Findings;
 use crate::registry::TRANSACTION_TIMEOUT;
 use crate::steps::replication::partitions::Partitions;
 use crate::steps::replication::replica_set::ReplicaSet;
+use broker_types::lean::LeanMap;
 use broker_types::observation::TransactionChanged;
 use broker_types::{TopicIdPartition, TransactionState, TransactionalId};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 #[derive(Clone, Copy, Debug)]
@@ -22,7 +22,7 @@ struct Open {
 
 /// The undecided transactions of one coordinator.
 #[derive(Clone, Debug, Default)]
-pub(super) struct OpenTransactions(BTreeMap<TransactionalId, Open>);
+pub(super) struct OpenTransactions(LeanMap<TransactionalId, Open>);
 
 impl OpenTransactions {
     pub(super) fn changed(&mut self, at: SimTime, fact: &TransactionChanged) {
@@ -40,7 +40,7 @@ impl OpenTransactions {
         ctx: &Context,
         out: &mut Findings,
         watch: &Watch,
-        timeouts: &BTreeMap<TransactionalId, Duration>,
+        timeouts: &LeanMap<TransactionalId, Duration>,
         at: SimTime,
     ) {
         self.0.retain(|id, open| {
@@ -58,7 +58,7 @@ const AFTERMATH_NS: u64 = 40_000_000_000;
 
 /// The transactions of one coordinator that wait for their markers: since when, and in which partitions.
 #[derive(Clone, Debug, Default)]
-pub(super) struct DecidedTransactions(BTreeMap<TransactionalId, (SimTime, Box<[TopicIdPartition]>)>);
+pub(super) struct DecidedTransactions(LeanMap<TransactionalId, (SimTime, Box<[TopicIdPartition]>)>);
 
 impl DecidedTransactions {
     pub(super) fn changed(&mut self, at: SimTime, fact: &TransactionChanged) {

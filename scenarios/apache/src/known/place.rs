@@ -1,6 +1,5 @@
 //! Where and when something has happened.
 
-use broker_types::lean::LeanCollect;
 use broker_types::{CoordinatorKind, NodeId};
 use checker::Violation;
 use scenarios_runner::cluster::Layout;
@@ -45,7 +44,7 @@ fn subjects_in(layout: &Layout, line: &str) -> Vec<String> {
 }
 
 pub(super) fn place_of_line(layout: &Layout, at: Duration, node: NodeId, line: &str) -> Place {
-    Place { nodes: [node].into(), subjects: subjects_in(layout, line).into_iter().lean_collect(), at: Some(at) }
+    Place { nodes: [node].into(), subjects: subjects_in(layout, line).into_iter().collect(), at: Some(at) }
 }
 
 /// Whatever a violation names. Its time is the last in its evidence, because a client's call can begin long before it fails.
@@ -53,8 +52,8 @@ pub(super) fn place_of(layout: &Layout, violation: &Violation) -> Place {
     let subject = violation.subject.as_ref().map(|subject| &subject.log);
     let lines = || violation.evidence.iter().chain(subject).chain(&violation.by);
     Place {
-        nodes: lines().flat_map(|line| words(line)).filter_map(|word| layout.nodes.get(word).copied()).lean_collect(),
-        subjects: lines().flat_map(|line| subjects_in(layout, line)).lean_collect(),
+        nodes: lines().flat_map(|line| words(line)).filter_map(|word| layout.nodes.get(word).copied()).collect(),
+        subjects: lines().flat_map(|line| subjects_in(layout, line)).collect(),
         at: violation
             .at_ns
             .map(|ns| lines().flat_map(|line| times(line)).fold(Duration::from_nanos(ns), Duration::max)),

@@ -3,6 +3,7 @@
 use super::notices::Notices;
 use super::printing::Printing;
 use super::{Exit, Input, Stop};
+use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
 use checker::SimTime;
 use reports::text::{counted, list};
@@ -54,7 +55,7 @@ pub(crate) struct Activity {
     pub(crate) notices: Notices,
     pub(crate) output: Printing,
     /// The number of requests by client id.
-    pub(super) clients: BTreeMap<Arc<str>, u64>,
+    pub(super) clients: LeanMap<Arc<str>, u64>,
     pub(crate) requests: BTreeMap<ApiKey, u64>,
     /// Sentences for the report.
     pub(crate) remarks: Vec<String>,
@@ -78,9 +79,9 @@ pub(crate) struct Activity {
     pub(super) assertions: super::assertions::Assertions,
     /// The number of messages between services, in all, and by the hosts of client and server.
     pub(super) messages: u64,
-    pub(crate) conversations: BTreeMap<(usize, usize), [u64; 2]>,
+    pub(crate) conversations: LeanMap<(usize, usize), [u64; 2]>,
     /// Those at the last progress. Later ones are mostly polls that find nothing.
-    pub(crate) busy_conversations: BTreeMap<(usize, usize), [u64; 2]>,
+    pub(crate) busy_conversations: LeanMap<(usize, usize), [u64; 2]>,
     pub(crate) events: Vec<reports::guests::ServiceEvent>,
     pub(crate) results: super::results::Results,
 }

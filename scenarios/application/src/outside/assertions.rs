@@ -2,12 +2,12 @@
 
 use super::Judged;
 use super::member::Secrets;
+use broker_types::lean::LeanMap;
 use checker::{CheckResult, SimTime};
 use reports::GROUPED_AS;
 use reports::guests::ASSERTION;
 use serde::Deserialize;
 use serde_json::Value;
-use std::collections::BTreeMap;
 
 /// The variable that names the file for them.
 pub(crate) const ASSERTIONS: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
@@ -56,9 +56,9 @@ struct Tally {
 
 #[derive(Default)]
 pub(super) struct Assertions {
-    by_id: BTreeMap<String, Tally>,
+    by_id: LeanMap<String, Tally>,
     /// The unfinished line of each open file of each instance.
-    open: BTreeMap<(usize, u32), Vec<u8>>,
+    open: LeanMap<(usize, u32), Vec<u8>>,
     bytes: usize,
     /// Why some were not judged.
     gap: Option<String>,
@@ -85,7 +85,7 @@ impl Assertions {
 
     /// The process of an instance has ended. A kill may have cut its last line, which is then not an error.
     pub(super) fn close(&mut self, instance: usize, at: SimTime) {
-        for (_, line) in self.open.extract_if(.., |writer, _| writer.0 == instance).collect::<Vec<_>>() {
+        for (_, line) in self.open.extract_if(|writer, _| writer.0 == instance).collect::<Vec<_>>() {
             let _ = self.read(instance, at, &line);
         }
     }

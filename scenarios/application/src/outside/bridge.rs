@@ -12,13 +12,13 @@ use super::picture::Picture;
 use super::progress::{Progress, Work};
 use super::{Exchange, Exit, Grant, Input, MAX_TIME_LIMIT, Output, Outside, Source, Stop, state};
 use broker_env::SharedEnv;
+use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
 use scenarios_runner::cluster::mailbox::{Interference, OutsideFault};
 use scenarios_runner::recorder::moment;
 use scenarios_runner::recorder::wire::News;
 use scenarios_runner::workload::Scene;
 use sim::{HostId, SimTime, World};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::{Context, Waker};
 use std::time::Duration;
@@ -44,7 +44,7 @@ struct Bridge {
     check: Check,
     progress: Option<Progress>,
     picture: Picture,
-    links: BTreeMap<u64, Link>,
+    links: LeanMap<u64, Link>,
     outputs: Vec<Output>,
     recorded_bytes: u64,
     /// The event loop is not asked before this tick, unless there are outputs.
@@ -69,7 +69,7 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, o
         commands,
         progress: (goal.feed.is_some() || outside.is_system()).then(|| Progress::new(goal, &scene)),
         around: Surroundings { world, host, env, scene, outside: outside.clone() },
-        links: BTreeMap::new(),
+        links: LeanMap::new(),
         outputs: vec![Output::Ready],
         recorded_bytes: 0,
         granted: 0,
@@ -201,7 +201,7 @@ impl Bridge {
     }
 
     fn advance_links(&mut self, cx: &mut Context<'_>) {
-        let ended = self.links.extract_if(.., |_, link| !link.advance(&self.around, cx, &mut self.outputs));
+        let ended = self.links.extract_if(|_, link| !link.advance(&self.around, cx, &mut self.outputs));
         for (id, link) in ended.collect::<Vec<_>>() {
             link.close(&self.around);
             self.outputs.push(Output::Close(id));

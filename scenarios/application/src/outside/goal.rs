@@ -2,9 +2,9 @@
 
 use super::results::Reference;
 use broker_types::Offset;
+use broker_types::lean::LeanMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The most simulated time with outside clients.
@@ -95,7 +95,7 @@ impl Feed {
 
     /// The partition and the offset of each record. New keys take the partitions in turn.
     pub(crate) fn places(&self, partitions: usize) -> Vec<(i32, Offset)> {
-        let (mut of_keys, mut ends) = (BTreeMap::new(), vec![self.first_offset(); partitions.max(1)]);
+        let (mut of_keys, mut ends) = (LeanMap::new(), vec![self.first_offset(); partitions.max(1)]);
         let places = self.records.iter().map(|(key, _)| {
             let turn = of_keys.len() % ends.len();
             let partition = *of_keys.entry(key).or_insert(turn);

@@ -3,9 +3,8 @@
 //! Healthy programs make unsupported calls and look up names, too. A notice is therefore harmless once the command has got a record
 //! acknowledged after it, unless it is about a limit.
 
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanSet, LeanSort};
 use sim_guest::{Failure, Notice};
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 /// The most notices of a run, besides those about limits.
@@ -20,10 +19,10 @@ pub(crate) struct Notices {
     /// In order, each with whether it is harmless.
     all: Vec<(Notice, bool)>,
     /// What guests asked for that a real Linux can lack too.
-    absent: BTreeSet<Notice>,
+    absent: LeanSet<Notice>,
     /// The ports on which a guest has listened.
-    ports: BTreeSet<u16>,
-    pub(crate) files: BTreeSet<PathBuf>,
+    ports: LeanSet<u16>,
+    pub(crate) files: LeanSet<PathBuf>,
     pub(crate) has_forced_switch: bool,
     /// The run is ending, so no later notice can explain it.
     pub(super) is_over: bool,

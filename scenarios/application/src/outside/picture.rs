@@ -1,6 +1,6 @@
 //! What the live page needs besides the state of the cluster: messages, faults and the story so far.
 
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_types::{NodeId, Observation};
 use checker::{Context, History, OpKind};
 use reports::Timeline;
@@ -42,7 +42,7 @@ impl Picture {
             ..reported(view)
         });
         scene.shared.mailbox(|mailbox| {
-            timeline.nodes = mailbox.scenario.cluster.node_ids().map(|node| (node, node_name(node))).lean_collect();
+            timeline.nodes = mailbox.scenario.cluster.node_ids().map(|node| (node, node_name(node))).collect();
             timeline.voters = mailbox.scenario.cluster.controller_ids().collect();
             (timeline.faults, timeline.scenery) =
                 (mailbox.account.clone(), scenarios_runner::cluster::scenery(&mailbox.scenario));
@@ -58,8 +58,8 @@ impl Picture {
     pub(super) fn added_to(&mut self, mut state: Value, scene: &Scene) -> Value {
         let (nodes, voters, own_groups) = scene.shared.mailbox(|mailbox| {
             let cluster = &mailbox.scenario.cluster;
-            let nodes: BTreeMap<NodeId, String> = cluster.node_ids().map(|node| (node, node_name(node))).lean_collect();
-            let groups: BTreeSet<String> = mailbox.scenario.memberships().map(|(_, group)| group.group).lean_collect();
+            let nodes: BTreeMap<NodeId, String> = cluster.node_ids().map(|node| (node, node_name(node))).collect();
+            let groups: BTreeSet<String> = mailbox.scenario.memberships().map(|(_, group)| group.group).collect();
             (nodes, cluster.controller_ids().map(node_name).collect::<Vec<_>>(), groups)
         });
         scene.shared.view(|view| {
@@ -120,8 +120,8 @@ fn traffic(scene: &Scene, nodes: &BTreeMap<NodeId, String>) -> (Value, Value) {
     let Some(sample) = scene.shared.sample() else { return (json!([]), json!([])) };
     let messages = &mut *sample.lock();
     let (hosts, kept) = (&messages.traffic.hosts, &messages.traffic.messages);
-    let latest = messages.latest.get_or_insert_with(|| kept.iter().map(|one| (one.flow, *one)).lean_collect());
-    let senders: BTreeSet<&String> = latest.keys().map(|flow| &hosts[flow.from as usize]).lean_collect();
+    let latest = messages.latest.get_or_insert_with(|| kept.iter().map(|one| (one.flow, *one)).collect());
+    let senders: LeanSet<&String> = latest.keys().map(|flow| &hosts[flow.from as usize]).collect();
     let clients = senders.into_iter().filter(|name| *name != "admin" && nodes.values().all(|node| node != *name));
     let now_us = scene.now().0 / 1000;
     let recent = latest.values().filter(|one| one.at_us + one.took_us.unwrap_or(0) + RECENT_US > now_us).map(|one| {

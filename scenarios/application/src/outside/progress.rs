@@ -3,11 +3,11 @@
 //! Only progress on its input and its output keeps it busy for good. A heartbeat or a checkpoint never ends.
 
 use super::Goal;
+use broker_types::lean::LeanMap;
 use broker_types::{Offset, TopicId, TopicIdPartition};
 use scenarios_runner::cluster::View;
 use scenarios_runner::recorder::wire::{News, key_id};
 use scenarios_runner::workload::Scene;
-use std::collections::BTreeMap;
 
 /// How long the command must be quiet, in ticks, when it has written and committed everything: it may still repeat something.
 const WHEN_DONE: u64 = 1000;
@@ -54,9 +54,9 @@ pub(super) struct Progress {
     /// How long the result can still change after the last fault, in ticks.
     pub(super) aftermath: u64,
     /// The number of copies that each key still needs, and their sum.
-    needed: BTreeMap<u64, u64>,
+    needed: LeanMap<u64, u64>,
     unwritten: usize,
-    input: BTreeMap<TopicIdPartition, Positions>,
+    input: LeanMap<TopicIdPartition, Positions>,
     places: Vec<(TopicIdPartition, Offset)>,
     /// `--quiet-time` in ticks.
     least: Option<u64>,

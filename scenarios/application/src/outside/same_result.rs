@@ -2,9 +2,9 @@
 
 pub use super::results::{Last, Reference, Results};
 use super::{Activity, Feed, Finished, Judged, Seen};
+use broker_types::lean::{LeanMap, LeanSet};
 use checker::{CheckResult, Isolation, OpKind, Verdict};
 use reports::text::counted;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The most keys in the evidence.
 const SHOWN: usize = 5;
@@ -28,7 +28,7 @@ pub fn reference([first, second]: [Finished; 2]) -> Reference {
 
 /// Each key that differs, with its two values.
 fn differences(one: &Results, other: &Results) -> Vec<[String; 3]> {
-    let ids: BTreeSet<_> = one.keys().chain(other.keys()).collect();
+    let ids: LeanSet<_> = one.keys().chain(other.keys()).collect();
     let differing = ids.into_iter().filter_map(|id| {
         let both = [one.get(id), other.get(id)];
         let last =
@@ -36,7 +36,7 @@ fn differences(one: &Results, other: &Results) -> Vec<[String; 3]> {
         let [one, other] = both.map(|last| last.map_or("no value".to_owned(), |last| format!("`{}`", last.value.1)));
         Some([format!("key `{}` of {}", last.key, id.0), one, other])
     });
-    differing.collect::<BTreeSet<_>>().into_iter().collect()
+    differing.collect::<LeanSet<_>>().into_iter().collect()
 }
 
 /// What a consumer with read_committed finds in the end. Also returns the number of records without a key.
@@ -54,7 +54,7 @@ pub(super) fn results(feed: &Feed, seen: &Seen<'_>, activity: &Activity) -> (Res
     });
     let is_applications = |session| Some(session) == feeder || activity.has_client(&seen.ctx.session_name(session));
 
-    let (mut sent, mut last, mut keyless) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+    let (mut sent, mut last, mut keyless) = (LeanMap::new(), LeanMap::new(), LeanSet::new());
     for op in &seen.history.ops {
         match &op.kind {
             OpKind::Send(send) if is_applications(op.session) => _ = sent.insert(send.value, send.key),
@@ -74,7 +74,7 @@ pub(super) fn results(feed: &Feed, seen: &Seen<'_>, activity: &Activity) -> (Res
 
     // If a key is in several partitions, the record that was sent last counts.
     let mut results = Results::new();
-    for (value, (topic, key, _)) in last.into_iter().map(|(id, value)| (value, id)).collect::<BTreeMap<_, _>>() {
+    for (value, (topic, key, _)) in last.into_iter().map(|(id, value)| (value, id)).collect::<LeanMap<_, _>>() {
         match seen.payload(value).and_then(|payload| payload.value) {
             Some(id) => results.insert((topic.clone(), key), Last { key: seen.text(key), value: (id, seen.text(id)) }),
             None => results.remove(&(topic.clone(), key)),

@@ -7,8 +7,8 @@ use super::{Service, control};
 use crate::outside::authentication::{Authenticator, MAX_CONNECTIONS};
 use crate::outside::{CHECK_TIME, Exchange, Grant, Input, Order, Output, Stop};
 use broker_types::NodeId;
+use broker_types::lean::LeanMap;
 use serde_json::json;
-use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -32,8 +32,8 @@ pub(super) struct EventLoop<'a> {
     addresses: &'a Addresses,
     ready: &'a dyn Fn(&Addresses),
     events: (UnboundedSender<Event>, UnboundedReceiver<Event>),
-    sockets: BTreeMap<u64, Socket>,
-    replies: BTreeMap<u64, Reply>,
+    sockets: LeanMap<u64, Socket>,
+    replies: LeanMap<u64, Reply>,
     /// The last number of a connection or a control request.
     last_id: u64,
     process: Option<Process>,
@@ -56,8 +56,8 @@ impl<'a> EventLoop<'a> {
             addresses,
             ready,
             events: unbounded_channel(),
-            sockets: BTreeMap::new(),
-            replies: BTreeMap::new(),
+            sockets: LeanMap::new(),
+            replies: LeanMap::new(),
             last_id: 0,
             process: None,
             check: None,

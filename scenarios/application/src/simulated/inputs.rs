@@ -1,14 +1,15 @@
 //! What a run of an application depended on, and the same application as a replay shows it.
 
 use crate::outside::guests::{Application, Role, in_shell};
+use broker_types::lean::LeanSet;
 use reports::guests::Inputs;
 use scenarios_machine::{Place, Places, Record, Text, variables};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 impl Application {
     /// `read` are the files of its own guests.
-    pub(super) fn inputs(&self, read: &BTreeSet<PathBuf>) -> Inputs {
+    pub(super) fn inputs(&self, read: &LeanSet<PathBuf>) -> Inputs {
         let files = self.machine.files();
         let file = |path: &PathBuf| (path.display().to_string(), files.hash(path).unwrap_or("unreadable".to_owned()));
         let environment =

@@ -1,10 +1,9 @@
 //! `trial bench`.
 
 use crate::cli::{BenchArgs, Common, Format};
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSort};
 use scenarios_runner::bench::{Figures, beside_idle_partitions, measure};
 use serde_json::json;
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::ExitCode;
 
@@ -28,7 +27,7 @@ pub(super) fn bench(args: &BenchArgs, common: &Common) -> ExitCode {
     let run = of(|figures| figures.run_60s_cpu_seconds);
     let run_with_groups = of(|figures| figures.run_60s_with_groups_cpu_seconds);
     let rss = all.iter().map(|figures| figures.peak_rss_bytes).max().unwrap_or(0);
-    let layers: BTreeMap<&str, f64> = all
+    let layers: LeanMap<&str, f64> = all
         .first()
         .map(|first| &first.layers)
         .into_iter()
@@ -37,7 +36,7 @@ pub(super) fn bench(args: &BenchArgs, common: &Common) -> ExitCode {
             let shares = all.iter().filter_map(|figures| figures.layers.get(layer).copied()).collect();
             (*layer, median(shares))
         })
-        .lean_collect();
+        .collect();
     // This comes last, so that it does not count for the peak resident set.
     let beside_idle = args.idle_partitions.map(|count| {
         let shares: Vec<_> = (0..args.repeat).map(|_| beside_idle_partitions(count)).collect();

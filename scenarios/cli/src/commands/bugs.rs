@@ -6,6 +6,7 @@ mod search;
 use super::selection::{bug_named, selected_bug};
 use super::{VIOLATED, progress};
 use crate::cli::{BugsCommand, Common, Format, Progress, wrapped};
+use broker_types::lean::LeanMap;
 use broker_types::planted::BUILT_IN;
 use checker::{CheckOutcome, Verdict};
 use reports::CheckLine;
@@ -122,7 +123,7 @@ fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, E
 /// result does not depend on the number of jobs.
 fn search(plan: &Arc<Plan>, check: Option<&str>, progress: Progress) -> (Summary, Option<Done>) {
     let campaign = Campaign::start(plan.clone());
-    let mut waiting = std::collections::BTreeMap::new();
+    let mut waiting = LeanMap::new();
     let (mut summary, mut next) = (Summary::default(), 0);
     loop {
         match campaign.next(Duration::from_secs(1)) {

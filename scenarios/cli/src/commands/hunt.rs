@@ -9,7 +9,6 @@ use super::settings::Settings;
 use super::signals::signals;
 use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, corpus, guests, progress, recorded};
 use crate::cli::{Common, HuntArgs, Progress};
-use broker_types::lean::LeanCollect;
 use scenarios_application::serve::{Command, Destination, Service};
 use scenarios_file::Scenario;
 use scenarios_runner::bench::real_time;
@@ -173,7 +172,7 @@ fn search(
 fn finish(hunter: &Hunter, plan: &Identity, summary: &Summary, common: &Common) -> ExitCode {
     let folders = summary.failures.iter().map(|(signature, failure)| (signature, hunter.folder(failure.witness.seed)));
     let folders = folders.filter(|(_, folder)| folder.join(recorded::PAGE).exists());
-    let folders = folders.map(|(signature, folder)| (signature.clone(), folder.display().to_string())).lean_collect();
+    let folders = folders.map(|(signature, folder)| (signature.clone(), folder.display().to_string())).collect();
 
     let signal = signal_code(&hunter.signal);
     let mut report = summary.report_of(plan, &folders, signal.is_some());

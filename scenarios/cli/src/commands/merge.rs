@@ -6,11 +6,12 @@
 use super::explore::publish;
 use super::{INCONCLUSIVE, INVALID_FILE, NOTHING_SELECTED, STALE};
 use crate::cli::{Common, MergeArgs};
+use broker_types::lean::{LeanMap, LeanSet};
 use scenarios_search::explore::shard::{End, Header, Reader, is_shard};
 use scenarios_search::explore::{Identity, Record, Reduction, Summary};
 use scenarios_search::rerun::OtherRun;
 use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -42,7 +43,7 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
     }
 
     let plan = common_plan(&files)?;
-    let (mut copies, mut finished, mut reductions) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+    let (mut copies, mut finished, mut reductions) = (LeanMap::new(), LeanMap::new(), Vec::new());
     for file in &files {
         let (reader, end) = read(file, |record, hash| choose(&mut copies, record, hash))?;
         *finished.entry(reader.header.plan.shard.0).or_insert(false) |= end == End::Finished;
@@ -105,8 +106,8 @@ fn invalid(path: &Path, why: impl std::fmt::Display) -> ExitCode {
 }
 
 /// The named files, and the files of shards in the named folders and their subfolders.
-fn files(paths: &[PathBuf], with_corpus: &[&PathBuf]) -> Result<BTreeSet<PathBuf>, ExitCode> {
-    let mut files = BTreeSet::new();
+fn files(paths: &[PathBuf], with_corpus: &[&PathBuf]) -> Result<LeanSet<PathBuf>, ExitCode> {
+    let mut files = LeanSet::new();
     for path in paths {
         if !path.is_dir() {
             files.insert(path.clone());
@@ -129,7 +130,7 @@ fn entries(dir: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// The plan of the first shard, if all files belong to one campaign of one build.
-fn common_plan(files: &BTreeSet<PathBuf>) -> Result<Identity, ExitCode> {
+fn common_plan(files: &LeanSet<PathBuf>) -> Result<Identity, ExitCode> {
     let mut first: Option<(Header, &PathBuf)> = None;
     for file in files {
         let header = Reader::open(file).map_err(|error| invalid(file, error))?.header;
@@ -156,14 +157,14 @@ fn read(file: &Path, mut take: impl FnMut(Record, u64)) -> Result<(Reader, End),
     }
 }
 
-fn choose(all: &mut BTreeMap<u64, Copies>, record: Record, hash: u64) {
+fn choose(all: &mut LeanMap<u64, Copies>, record: Record, hash: u64) {
     let copies = all.entry(record.k).or_default();
     copies.chosen = copies.chosen.max(rank(&record, hash));
     let trace = record.fingerprint.map(|fingerprint| (fingerprint, record.events));
     copies.traces.extend(trace.filter(|trace| !copies.traces.contains(trace)));
 }
 
-fn add_up(files: &BTreeSet<PathBuf>, mut all: BTreeMap<u64, Copies>, out: &Path) -> Result<Summary, ExitCode> {
+fn add_up(files: &LeanSet<PathBuf>, mut all: LeanMap<u64, Copies>, out: &Path) -> Result<Summary, ExitCode> {
     let mut summary = Summary::default();
     for file in files {
         read(file, |mut record, hash| {
@@ -195,7 +196,7 @@ fn sentence(shards: &[u64], of: u64, state: &str) -> Option<String> {
 }
 
 /// Copies the folders of failed runs from the shards to `dir`, where the page links to them. Returns them by signature.
-fn gather(summary: &Summary, files: &BTreeSet<PathBuf>, dir: &Path) -> BTreeMap<String, String> {
+fn gather(summary: &Summary, files: &LeanSet<PathBuf>, dir: &Path) -> BTreeMap<String, String> {
     let mut folders = BTreeMap::new();
     for (signature, failure) in &summary.failures {
         folders.extend(fetch(&failure.witness.folder(), files, dir).map(|folder| (signature.clone(), folder)));
@@ -203,7 +204,7 @@ fn gather(summary: &Summary, files: &BTreeSet<PathBuf>, dir: &Path) -> BTreeMap<
     folders
 }
 
-fn fetch(name: &str, files: &BTreeSet<PathBuf>, dir: &Path) -> Option<String> {
+fn fetch(name: &str, files: &LeanSet<PathBuf>, dir: &Path) -> Option<String> {
     let mut places = files.iter().map(|file| file.with_file_name(name));
     let (from, to) = (places.find(|place| place.is_dir() && !place.is_symlink())?, dir.join(name));
     copy_files(&from, &to).map_err(|error| eprintln!("trial: cannot copy {}: {error}", from.display())).ok()?;

@@ -4,6 +4,7 @@ use super::recorded::{RESULTS, Recorded, SCENARIO, folder_of, invalid, read_byte
 use super::{STALE, guests, refuse};
 use crate::cli::{Common, Format, PackArgs};
 use broker_types::OneLine;
+use broker_types::lean::LeanMap;
 use reports::guests::listed;
 use reports::text::{counted, number};
 use scenarios_application::outside::RECORDING;
@@ -13,7 +14,6 @@ use scenarios_machine::{MACHINE, Place, Places, Record, Restored, Text, secrets,
 use scenarios_program::shell::quote;
 use scenarios_spec::folder::{CHECKPOINTS, SPEC};
 use serde::Serialize;
-use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -26,9 +26,9 @@ struct Packed {
     schema: &'static str,
     bytes: u64,
     /// The size of each, by its path on this machine.
-    files: BTreeMap<String, usize>,
+    files: LeanMap<String, usize>,
     /// With the reason.
-    files_left_out: BTreeMap<String, &'static str>,
+    files_left_out: LeanMap<String, &'static str>,
     variables: Vec<String>,
     variables_left_out: Vec<String>,
     replay: String,
@@ -82,7 +82,7 @@ pub(super) fn pack(args: &PackArgs, common: &Common) -> Result<(), ExitCode> {
 }
 
 fn add_variables(record: &mut Record, names: &[String], places: &Places) -> Result<(), ExitCode> {
-    let own = BTreeMap::from_iter(guests::environment());
+    let own = LeanMap::from_iter(guests::environment());
     for name in names {
         let variable = record.variables.get_mut(OsStr::new(name));
         let variable = variable.ok_or_else(|| refuse(&format!("--with-variable: the run had no variable {name}")))?;

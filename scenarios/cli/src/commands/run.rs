@@ -4,7 +4,6 @@ use super::selection::{load_scenario, selected_bug};
 use super::settings::Settings;
 use super::{color, guests, progress, recorded};
 use crate::cli::{Common, Format, Progress, RunArgs};
-use broker_types::lean::LeanCollect;
 use checker::Verdict;
 use reports::RunReport;
 use reports::text::{number, seconds};
@@ -143,7 +142,7 @@ pub(super) fn publish(report: &RunReport, common: &Common, folder: Option<&PathB
     let (done, mut summary) =
         (Done { k: 0, scenario, seed: report.seed, ending, compared: None, command, took }, Summary::default());
     summary.take(&done);
-    let folders = folder.map(|folder| (done.signature(), folder.display().to_string())).into_iter().lean_collect();
+    let folders = folder.map(|folder| (done.signature(), folder.display().to_string())).into_iter().collect();
     super::explore::publish::print(&summary.report(&folders, false), &serde_json::Value::Null, common.format);
 }
 

@@ -7,7 +7,7 @@ use super::selection::selected_bug;
 use super::signals::signals;
 use super::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, TRY_AGAIN, USAGE, VIOLATED, corpus};
 use crate::cli::{Common, Format, VerifyArgs};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use checker::CHECKS;
 use reports::text::counted;
 use reports::verify::{PartReport, Verification};
@@ -21,7 +21,6 @@ use scenarios_search::explore::{
 };
 use scenarios_search::swarm;
 use scenarios_spec::ClientSpec;
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -141,7 +140,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
         parts[0].verdict = verdict(NOT_DETERMINISTIC);
     }
 
-    let by_name: BTreeMap<_, _> = plan.scenarios.iter().map(|one| (&one.scenario.name, one)).lean_collect();
+    let by_name: LeanMap<_, _> = plan.scenarios.iter().map(|one| (&one.scenario.name, one)).collect();
     let keeper = dir.map(|dir| Keeper {
         dir,
         jobs: plan.jobs,

@@ -2,8 +2,8 @@
 //!
 //! The simulated network has connections, but no packets. Each write becomes one or more TCP segments, without a handshake.
 
+use broker_types::lean::LeanMap;
 use sim::{ConnectionId, HostId, Sent};
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
@@ -16,7 +16,7 @@ const FIRST_PORT: u64 = 20_000;
 pub(super) struct Capture {
     file: BufWriter<File>,
     /// How many bytes each side of a connection has sent: the one that opened it, then the other.
-    sent: BTreeMap<ConnectionId, [u64; 2]>,
+    sent: LeanMap<ConnectionId, [u64; 2]>,
     /// The first error. Nothing is written after it.
     failed: Option<io::Error>,
 }
@@ -36,7 +36,7 @@ impl Capture {
         file.write_all(&[0; 8])?;
         file.write_all(&u32::from(u16::MAX).to_le_bytes())?;
         file.write_all(&101_u32.to_le_bytes())?;
-        Ok(Capture { file, sent: BTreeMap::new(), failed: None })
+        Ok(Capture { file, sent: LeanMap::new(), failed: None })
     }
 
     pub(super) fn add(&mut self, sent: &Sent<'_>) {

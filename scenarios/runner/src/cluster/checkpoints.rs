@@ -1,18 +1,18 @@
 //! Reads the checkpoints of log directories, whose lines are `topic partition offset`.
 
 use broker_types::Offset;
+use broker_types::lean::LeanMap;
 use bytes::Bytes;
-use std::collections::BTreeMap;
 
 /// The checkpoints of one node, by path. All replicas of a directory ask for the same file, so it is parsed only when it changes.
 #[derive(Default)]
-pub(super) struct Checkpoints(BTreeMap<String, Parsed>);
+pub(super) struct Checkpoints(LeanMap<String, Parsed>);
 
 #[derive(Default)]
 struct Parsed {
     text: Bytes,
     /// By `topic partition`.
-    offsets: BTreeMap<String, Offset>,
+    offsets: LeanMap<String, Offset>,
 }
 
 impl Checkpoints {

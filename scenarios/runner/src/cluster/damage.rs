@@ -1,12 +1,12 @@
 //! The batches that `bit-rot` has damaged, and which recovery of a log they explain.
 
+use broker_types::lean::LeanSet;
 use broker_types::observation::LogLoaded;
 use broker_types::{NodeId, Offset, TopicIdPartition};
-use std::collections::BTreeSet;
 
 /// The first offset of each damaged batch.
 #[derive(Default)]
-pub(super) struct Damage(BTreeSet<(NodeId, TopicIdPartition, Offset)>);
+pub(super) struct Damage(LeanSet<(NodeId, TopicIdPartition, Offset)>);
 
 impl Damage {
     pub(super) fn insert(&mut self, node: NodeId, partition: TopicIdPartition, base: Offset) {
@@ -17,7 +17,7 @@ impl Damage {
     pub(super) fn take(&mut self, node: NodeId, log: &LogLoaded) -> bool {
         let is_emptied = log.log_start == log.log_end && log.truncated_bytes > 0;
         let lowest = if is_emptied { Offset::ZERO } else { log.log_end };
-        self.0.extract_if((node, log.partition, lowest)..=(node, log.partition, log.log_end), |_| true).count() > 0
+        self.0.drain((node, log.partition, lowest)..=(node, log.partition, log.log_end)).count() > 0
     }
 }
 

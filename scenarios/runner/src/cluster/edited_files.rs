@@ -2,12 +2,12 @@
 
 use super::{Cluster, DATA, Inner};
 use crate::recorder::moment;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
 use bytes::Bytes;
 use scenarios_file::{DamageFile, FileDamage};
 use sim::ProcessState;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 const METADATA_FOLDER: &str = "__cluster_metadata-0";
 /// The most bytes that become zeros.
@@ -38,12 +38,12 @@ const DERIVED: [&str; 9] = [
 #[derive(Default)]
 pub(super) struct EditedFiles {
     /// At most one for each node, until it has read the file.
-    open: BTreeMap<NodeId, Edit>,
-    foreign: BTreeSet<(NodeId, String)>,
+    open: LeanMap<NodeId, Edit>,
+    foreign: LeanSet<(NodeId, String)>,
     /// Those that are not to blame for all that their files say.
     pub(super) nodes: BTreeSet<NodeId>,
     /// What the operator has left in each file.
-    written: BTreeMap<(NodeId, String), Bytes>,
+    written: LeanMap<(NodeId, String), Bytes>,
 }
 
 struct Edit {
@@ -157,7 +157,7 @@ impl Cluster {
             return None;
         }
         let kind = |path: &str| path.rsplit(['/', '.']).next().unwrap_or_default().replace(char::is_numeric, "");
-        let mut kinds: Vec<_> = all.iter().map(|path| kind(path)).lean_collect::<BTreeSet<_>>().into_iter().collect();
+        let mut kinds: Vec<_> = all.iter().map(|path| kind(path)).collect::<LeanSet<_>>().into_iter().collect();
         kinds.extend(all.iter().filter(|path| path.ends_with(".log")).take(6).map(|path| kind(path)));
         let chosen = kinds.swap_remove(below(kinds.len()));
         all.retain(|path| kind(path) == chosen);
@@ -253,8 +253,7 @@ impl Cluster {
     pub(crate) fn directories_changed(&self, node: NodeId) {
         self.shared.with(|inner| {
             inner.unclean.insert(node);
-            let hidden =
-                inner.view.directories.extract_if(.., |(other, _), directory| *other == node && *directory > 1);
+            let hidden = inner.view.directories.extract_if(|(other, _), directory| *other == node && *directory > 1);
             for ((_, log), _) in hidden.collect::<Vec<_>>() {
                 if let Some(judge) = &mut inner.judge {
                     judge.files_damaged(node, log);

@@ -1,10 +1,9 @@
 //! Which consumers are members of the groups. Faults change this while the run goes on.
 
 use broker_env::watch;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use checker::{SessionId, SimTime};
 use scenarios_file::{NemesisRule, Scenario};
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
 /// What a consumer has to do.
@@ -35,7 +34,7 @@ pub(crate) async fn next_membership(orders: &mut watch::Receiver<Order>) -> Opti
 pub struct Members {
     consumers: Mutex<Vec<Consumer>>,
     /// When the process of each client, consumer or not, last began to stand still.
-    pauses: Mutex<BTreeMap<String, SimTime>>,
+    pauses: Mutex<LeanMap<String, SimTime>>,
 }
 
 struct Consumer {

@@ -1,15 +1,15 @@
 //! Which part of the metadata log is safe on the disk of each voter.
 
 use super::METADATA_FOLDER;
+use broker_types::lean::LeanMap;
 use broker_types::observation::Appended;
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
 use broker_wire::record_batch::split_fetched_batches;
 use sim::{HostId, World};
-use std::collections::BTreeMap;
 
 /// Where the synced part of each voter's log ended when it was last read: the segment, the position in it, and the offset.
 #[derive(Default)]
-pub(super) struct MetadataDisks(BTreeMap<NodeId, (Offset, u64, Offset)>);
+pub(super) struct MetadataDisks(LeanMap<NodeId, (Offset, u64, Offset)>);
 
 impl MetadataDisks {
     /// The log of a node may have other batches than before.

@@ -47,7 +47,7 @@ pub use traffic::scenery;
 pub use view::{PartitionView, View};
 
 use broker_node::{Config, MetadataView};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanCollect, LeanMap, LeanSet};
 use broker_types::observation::{Decided, HighWatermark, ReplicaState, SnapshotLoaded, SnapshotWritten};
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
 use broker_wire::records::control::VoterListener;
@@ -91,33 +91,33 @@ struct Inner {
     client_failures: Vec<ClientFailure>,
     refused: BTreeMap<&'static str, u64>,
     /// Requests a controlled shutdown of each running node.
-    stoppers: BTreeMap<NodeId, oneshot::Sender<()>>,
+    stoppers: LeanMap<NodeId, oneshot::Sender<()>>,
     /// The view that each node has of the cluster. It stays after the node stops.
-    metadata_views: BTreeMap<NodeId, MetadataView>,
+    metadata_views: LeanMap<NodeId, MetadataView>,
     /// What the committed batches of the metadata log changed, by their first offsets.
-    replayed: BTreeMap<Offset, Vec<Observation>>,
+    replayed: LeanMap<Offset, Vec<Observation>>,
     /// The latest state of each segment in the object store.
-    segments: BTreeMap<Uuid, broker_types::observation::RemoteSegmentChanged>,
+    segments: LeanMap<Uuid, broker_types::observation::RemoteSegmentChanged>,
     disks: MetadataDisks,
     replays: removals::Replays,
     settings: settings::Settings,
     mailbox: mailbox::BridgeMailbox,
     damaged: damage::Damage,
     edited: edited_files::EditedFiles,
-    node_settings: BTreeMap<NodeId, NodeSettings>,
+    node_settings: LeanMap<NodeId, NodeSettings>,
     /// The logs that the current process of each node has opened.
-    opened: BTreeSet<(NodeId, TopicIdPartition)>,
+    opened: LeanSet<(NodeId, TopicIdPartition)>,
     /// Those that were recovered or truncated since the judge last saw their files, and whether recovery came last.
-    rewritten: BTreeMap<(NodeId, TopicIdPartition), bool>,
-    checkpoints: BTreeMap<NodeId, checkpoints::Checkpoints>,
+    rewritten: LeanMap<(NodeId, TopicIdPartition), bool>,
+    checkpoints: LeanMap<NodeId, checkpoints::Checkpoints>,
     /// Batches that were sent to the name of a replaced topic, with the topic that got them, until the recorder has them.
     writes_by_name: Vec<(broker_types::TopicId, bytes::Bytes)>,
     /// Nodes whose next process cannot prove a clean shutdown of their last registration.
     unclean: BTreeSet<NodeId>,
     /// Nodes that have lost their disks, and whether they join by the bootstrap servers. `None` until their next start.
-    wiped: BTreeMap<NodeId, Option<bool>>,
+    wiped: LeanMap<NodeId, Option<bool>>,
     /// What the probes of each running process have reported.
-    probed: BTreeMap<NodeId, derived::ProbedNode>,
+    probed: LeanMap<NodeId, derived::ProbedNode>,
     threads: threads::Threads,
     retries: retries::Retries,
     /// The controllers that have ever registered (KIP-919), and whether they have since their last start.
@@ -151,24 +151,24 @@ impl Shared {
                 clients_done: 0,
                 client_failures: Vec::new(),
                 refused: BTreeMap::new(),
-                stoppers: BTreeMap::new(),
-                metadata_views: BTreeMap::new(),
-                replayed: BTreeMap::new(),
-                segments: BTreeMap::new(),
+                stoppers: LeanMap::new(),
+                metadata_views: LeanMap::new(),
+                replayed: LeanMap::new(),
+                segments: LeanMap::new(),
                 disks: MetadataDisks::default(),
                 replays: removals::Replays::default(),
                 settings: settings::Settings::default(),
                 mailbox: mailbox::BridgeMailbox::default(),
                 damaged: damage::Damage::default(),
                 edited: edited_files::EditedFiles::default(),
-                node_settings: BTreeMap::new(),
-                opened: BTreeSet::new(),
-                rewritten: BTreeMap::new(),
-                checkpoints: BTreeMap::new(),
+                node_settings: LeanMap::new(),
+                opened: LeanSet::new(),
+                rewritten: LeanMap::new(),
+                checkpoints: LeanMap::new(),
                 writes_by_name: Vec::new(),
                 unclean: BTreeSet::new(),
-                wiped: BTreeMap::new(),
-                probed: BTreeMap::new(),
+                wiped: LeanMap::new(),
+                probed: LeanMap::new(),
                 registered_controllers: BTreeMap::new(),
                 threads: threads::Threads::default(),
                 retries: retries::Retries::default(),

@@ -1,6 +1,6 @@
 //! The probes of the Java agent, and the checks that each makes possible.
 
-use std::collections::BTreeSet;
+use broker_types::lean::LeanSet;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Probe {
@@ -53,7 +53,7 @@ const CHECKS: [(&[Probe], &str); 10] = [
 
 /// Those that have found their targets.
 #[derive(Clone, Debug)]
-pub struct Probes(BTreeSet<Probe>);
+pub struct Probes(LeanSet<Probe>);
 
 impl Probes {
     pub fn new(is_found: impl Fn(&str) -> bool) -> Self {

@@ -3,12 +3,12 @@
 use super::METADATA_FOLDER;
 use super::replica_files::named;
 use broker_core::metadata::MetadataImage;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, Offset, OffsetAndEpoch};
 use broker_wire::record_batch::{Record, RecordBatch, split_batches, split_fetched_batches};
 use broker_wire::records::metadata::MetadataRecord;
 use checker::{StoredBatch, StoredRecord, StoredSegment};
 use sim::DiskSnapshot;
-use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::hash::{Hash, Hasher};
 
@@ -61,9 +61,9 @@ pub(super) fn stored(batch: &RecordBatch) -> Option<StoredBatch> {
 /// The metadata at the end of each snapshot so far, by a replay of the log. A log begins at one of them, or at offset 0.
 #[derive(Default)]
 pub(super) struct Replays {
-    images: BTreeMap<Offset, MetadataImage>,
+    images: LeanMap<Offset, MetadataImage>,
     /// The end and the hash of each snapshot that was right. Most nodes write the same bytes.
-    right: BTreeSet<(Offset, u128)>,
+    right: LeanSet<(Offset, u128)>,
 }
 
 impl Replays {
@@ -152,9 +152,8 @@ mod tests {
 
     #[test]
     fn a_difference_names_its_field() {
-        let state = |last| {
-            BTreeMap::from([("a", BTreeMap::from([("isr", [1, 2])])), ("b", BTreeMap::from([("isr", [1, last])]))])
-        };
+        let state =
+            |last| LeanMap::from([("a", LeanMap::from([("isr", [1, 2])])), ("b", LeanMap::from([("isr", [1, last])]))]);
         assert_eq!(first_difference(&state(2), &state(3)), ["\"b\".\"isr\"", "2", "3"]);
     }
 }

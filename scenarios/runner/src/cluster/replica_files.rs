@@ -1,12 +1,11 @@
 //! Reads the files of one replica by Kafka's formats, independently of the broker's own code.
 
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId};
 use broker_wire::record_batch::{BatchError, split_batches};
 use bytes::{Buf, Bytes};
 use checker::{BatchEnd, LastBatch, OffsetEntry, ProducerRow, ReplicaEnd, SegmentEnd, SnapshotEnd, TimeEntry};
 use sim::DiskSnapshot;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Size of an entry in an offset index: relative offset and position.
 const OFFSET_ENTRY: usize = 8;
@@ -31,7 +30,7 @@ pub(super) fn read_replica(disk: &DiskSnapshot, folder: &str, node: NodeId, high
     // The cleaner may be replacing segments. Once the first old one is gone, the `.swap` files count in place of all of them.
     let swaps: Vec<i64> = named(disk, folder, ".log.swap").into_iter().filter(|base| !logs.contains(base)).collect();
     let mut replaced_until = i64::MIN;
-    for base in logs.iter().chain(&swaps).copied().lean_collect::<BTreeSet<i64>>() {
+    for base in logs.iter().chain(&swaps).copied().collect::<LeanSet<i64>>() {
         if base < replaced_until {
             continue;
         }
@@ -90,7 +89,7 @@ pub(super) fn cleaned(disk: &DiskSnapshot, folder: &str) -> Option<Offset> {
 
 /// Where the first transaction begins whose end is not committed, but at most the high watermark. `None` without transactions.
 fn last_stable(batches: &[BatchEnd], high_watermark: Offset) -> Option<Offset> {
-    let mut open: BTreeMap<ProducerId, Offset> = BTreeMap::new();
+    let mut open: LeanMap<ProducerId, Offset> = LeanMap::new();
     let mut has_any = false;
     for batch in batches.iter().filter(|batch| batch.is_transactional) {
         let Some(producer) = batch.producer else { continue };

@@ -7,11 +7,12 @@
 use super::capture::Capture;
 use super::derived::{Inbox, Streams};
 use super::traffic::{self, Sample};
+use broker_types::lean::LeanMap;
 use bytes::Bytes;
 use reports::{Flow, MessageKind};
 use scenarios_file::{Action, Api, Scenario};
 use sim::{ConnectionId, HostId, NetworkTap, Sent, SimTime, TapVerdict, World};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -56,7 +57,7 @@ impl RequestFault {
 pub struct RequestFaults {
     faults: Arc<Mutex<Vec<RequestFault>>>,
     hits: Arc<Notify>,
-    late_readers: Arc<Mutex<BTreeMap<usize, LateReaders>>>,
+    late_readers: Arc<Mutex<LeanMap<usize, LateReaders>>>,
     guests: Arc<OnceLock<Vec<HostId>>>,
 }
 
@@ -129,7 +130,7 @@ impl RequestFaults {
     }
 
     /// By the number of their fault.
-    pub(crate) fn late_readers(&self) -> MutexGuard<'_, BTreeMap<usize, LateReaders>> {
+    pub(crate) fn late_readers(&self) -> MutexGuard<'_, LeanMap<usize, LateReaders>> {
         self.late_readers.lock().expect("a world has one thread")
     }
 
@@ -178,7 +179,7 @@ impl RequestFaults {
 #[derive(Default)]
 struct Watcher {
     faults: RequestFaults,
-    connections: BTreeMap<ConnectionId, Exchange>,
+    connections: LeanMap<ConnectionId, Exchange>,
     capture: Option<Capture>,
     sample: Option<Sample>,
     streams: Option<Streams>,

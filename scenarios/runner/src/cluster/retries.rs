@@ -2,10 +2,10 @@
 
 use super::node_name;
 use broker_types::NodeId;
+use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
 use bytes::Bytes;
 use sim::SimTime;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The requests by which a node changes the metadata. A recovered cluster has no need of them.
@@ -27,7 +27,7 @@ struct Streak {
 }
 
 #[derive(Default)]
-pub(super) struct Retries(BTreeMap<(NodeId, ApiKey), Streak>);
+pub(super) struct Retries(LeanMap<(NodeId, ApiKey), Streak>);
 
 impl Retries {
     pub(super) fn answered(&mut self, now: SimTime, node: NodeId, api: ApiKey, response: &Bytes) {

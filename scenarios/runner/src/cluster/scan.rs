@@ -2,7 +2,7 @@
 
 use super::replica_files::{cleaned, named, read_replica};
 use super::{Cluster, DATA};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanCollect, LeanMap};
 use broker_types::{NodeId, Offset, TopicIdPartition};
 use checker::{BrokerEnd, Canary, ControllerEnd, Convergence, EndState, ImageEnd, PartitionEnd, Registration};
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
     });
     let metadata =
         cluster.shared.view(|view| view.partitions.get(&TopicIdPartition::METADATA).cloned()).unwrap_or_default();
-    let (mut replicas, mut metadata_logs) = (BTreeMap::new(), Vec::new());
+    let (mut replicas, mut metadata_logs) = (LeanMap::new(), Vec::new());
     // One disk at a time, because a snapshot copies its files.
     for (node, host) in cluster.hosts.iter().filter(|(node, _)| is_up(cluster, **node)) {
         let disk = cluster.world.disk_snapshot(*host);
@@ -94,7 +94,7 @@ impl Cluster {
 
     /// Compares the whole metadata of the running nodes that have replayed the same records.
     pub(crate) fn compare_metadata(&self) {
-        let mut by_end = BTreeMap::new();
+        let mut by_end = LeanMap::new();
         for node in self.hosts.keys().copied().filter(|node| is_up(self, *node)) {
             let Some(image) = self.shared.metadata_view(node).map(|view| view.metadata()) else { continue };
             if let Some((other, theirs)) = by_end.insert(image.end().offset, (node, image.clone())) {

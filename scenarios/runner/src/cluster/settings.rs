@@ -2,29 +2,29 @@
 
 use super::View;
 use crate::partition_rules;
+use broker_types::lean::LeanMap;
 use broker_types::observation::ConfigChanged;
 use broker_types::{CoordinatorKind, NodeId, Observation, Offset, TopicIdPartition};
 use checker::{PartitionRules, RemovalRules, SimTime, WhiteBox};
 use scenarios_file::{Config, Scenario, Topic};
-use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub struct Settings {
     /// Its cluster has the current defaults of all brokers.
     pub scenario: Scenario,
-    topics: BTreeMap<String, Config>,
-    brokers: BTreeMap<NodeId, Config>,
+    topics: LeanMap<String, Config>,
+    brokers: LeanMap<NodeId, Config>,
     /// The settings in the files of the nodes.
     given: Config,
     /// The changes of settings and the creations of topics, by the first offset of their batch.
-    history: BTreeMap<Offset, Vec<Observation>>,
+    history: LeanMap<Offset, Vec<Observation>>,
     /// Their topics are judged, too.
     has_outside_clients: bool,
     /// Until the traffic starts, the judge gets its rules from the scenario alone.
     pub is_followed: bool,
     /// The first offset of the last batch of the metadata log that changed `min.insync.replicas`, or a number of replicas, which caps it.
     pub min_isr_changed: Option<Offset>,
-    replica_counts: BTreeMap<TopicIdPartition, usize>,
+    replica_counts: LeanMap<TopicIdPartition, usize>,
     /// When `min.insync.replicas` changed, and its value before.
     pub former_min_isr: Vec<(std::time::Duration, TopicIdPartition, u32)>,
 }

@@ -1,11 +1,11 @@
 //! Collects the [signals](reports::reach) of a run. It only listens, so a run is the same without it.
 
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{ShareEvent, Unlock};
 use broker_types::{ErrorCode, NodeId, Observation, Offset, TopicIdPartition};
 use reports::RunReport;
 use reports::reach::{Feature, Signal, Signals};
 use scenarios_file::{Action, Scenario};
-use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
 
 /// Only this many marks and assertions of a run form pairs, and only this many are signals.
@@ -18,9 +18,9 @@ type State = (&'static str, u8);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Collector {
     /// By the hash of a subject, such as a replica or a member.
-    states: BTreeMap<u64, State>,
-    changes: BTreeSet<[State; 2]>,
-    answers: BTreeSet<(i16, &'static str)>,
+    states: LeanMap<u64, State>,
+    changes: LeanSet<[State; 2]>,
+    answers: LeanSet<(i16, &'static str)>,
 }
 
 fn subject(key: impl Hash) -> u64 {

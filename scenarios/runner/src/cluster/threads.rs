@@ -1,10 +1,11 @@
 //! The world's side of the Java agent: its orders for delays, and its reports about threads.
 
+use broker_types::lean::{LeanMap, LeanSet};
 use checker::{CheckResult, Proof};
 use reports::text::{counted, moment};
 use scenarios_file::ThreadDelays;
 use sim::{HostId, SimTime};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Of a longer report, only this much is read.
@@ -27,9 +28,9 @@ struct Fault {
 #[derive(Default)]
 pub struct Threads {
     /// By the number of their record.
-    faults: BTreeMap<usize, Fault>,
+    faults: LeanMap<usize, Fault>,
     /// The first of each host.
-    deadlocks: BTreeMap<String, (Duration, Vec<String>)>,
+    deadlocks: LeanMap<String, (Duration, Vec<String>)>,
     /// How often the agent has left something out, and the first case.
     skipped: Option<(u64, String)>,
     has_agent: bool,
@@ -93,7 +94,7 @@ fn waiting_methods(stacks: &[String]) -> String {
         let mut names = own.split(':').next()?.rsplit(['.', ' ']);
         names.next().zip(names.next()).map(|(method, class)| format!("{class}.{method}"))
     });
-    reports::text::list(&Vec::from_iter(BTreeSet::from_iter(methods)))
+    reports::text::list(&Vec::from_iter(LeanSet::from_iter(methods)))
 }
 
 /// The link to the agents in one start of a guest.
@@ -101,13 +102,13 @@ pub struct AgentLink {
     host: HostId,
     name: String,
     /// The faults that they carry out.
-    ordered: BTreeSet<usize>,
+    ordered: LeanSet<usize>,
     line: Vec<u8>,
 }
 
 impl AgentLink {
     pub fn new(host: HostId, name: String) -> Self {
-        AgentLink { host, name, ordered: BTreeSet::new(), line: Vec::new() }
+        AgentLink { host, name, ordered: LeanSet::new(), line: Vec::new() }
     }
 
     /// The orders since the last call.

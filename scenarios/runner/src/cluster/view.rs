@@ -4,7 +4,7 @@
 
 use super::events::Events;
 use crate::recorder::{START, moment};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanCollect, LeanMap};
 use broker_types::observation::{
     Appended, BrokerFenced, BrokerRegistered, BrokerUnfenced, CoordinatorKind, CoordinatorLoaded, GroupChanged,
     GroupState, HighWatermark, LogLoaded, PartitionChanged, QuorumLeader, TopicCreated, TopicDeleted,
@@ -70,7 +70,7 @@ pub struct View {
     /// The names of all topics, deleted ones included.
     pub names: BTreeMap<TopicId, String>,
     /// Existing topics by name.
-    ids: BTreeMap<String, TopicId>,
+    ids: LeanMap<String, TopicId>,
     pub partitions: BTreeMap<TopicIdPartition, PartitionView>,
     /// The active controller with the highest epoch so far.
     pub controller: Option<(LeaderEpoch, NodeId)>,
@@ -84,33 +84,33 @@ pub struct View {
     pub settled: BTreeSet<NodeId>,
     /// The newest epoch of each broker, and the newest one that its former process can have. After the leader of the quorum has
     /// failed, the next one may report that process late.
-    epochs: BTreeMap<NodeId, (BrokerEpoch, BrokerEpoch)>,
+    epochs: LeanMap<NodeId, (BrokerEpoch, BrokerEpoch)>,
     /// The newest epoch in which each broker began a controlled shutdown.
-    shutdowns: BTreeMap<NodeId, BrokerEpoch>,
+    shutdowns: LeanMap<NodeId, BrokerEpoch>,
     /// The last coordinator of each partition of an internal topic.
-    coordinators: BTreeMap<(CoordinatorKind, i32), NodeId>,
-    groups: BTreeMap<GroupId, GroupView>,
+    coordinators: LeanMap<(CoordinatorKind, i32), NodeId>,
+    groups: LeanMap<GroupId, GroupView>,
     /// The committed offset of each partition that a group was ever assigned.
-    positions: BTreeMap<GroupId, BTreeMap<TopicIdPartition, Offset>>,
+    positions: LeanMap<GroupId, BTreeMap<TopicIdPartition, Offset>>,
     /// The highest log start that a replica of each partition has reported.
     #[doc(hidden)]
     pub log_starts: BTreeMap<TopicIdPartition, Offset>,
     /// The log directory of each replica, on brokers with several.
-    pub(super) directories: BTreeMap<(NodeId, TopicIdPartition), u32>,
+    pub(super) directories: LeanMap<(NodeId, TopicIdPartition), u32>,
     /// Brokers whose current process goes on without one of its log directories.
     pub(crate) degraded: BTreeSet<NodeId>,
     /// The highest high watermark of the metadata log.
     pub(crate) metadata_end: Offset,
     /// When the newest process of each node started, and `metadata_end` at that time.
-    pub(crate) starts: BTreeMap<NodeId, (sim::SimTime, Offset)>,
+    pub(crate) starts: LeanMap<NodeId, (sim::SimTime, Offset)>,
     pub(super) awaited: Events,
     /// See [`reports::Timeline::node_errors`].
     #[doc(hidden)]
     pub errors: BTreeMap<NodeId, (Duration, String)>,
     /// The newest producer id of each transactional id.
-    producers: BTreeMap<TransactionalId, ProducerId>,
+    producers: LeanMap<TransactionalId, ProducerId>,
     /// The partitions of each transaction that has not ended.
-    open_transactions: BTreeMap<TransactionalId, Box<[TopicIdPartition]>>,
+    open_transactions: LeanMap<TransactionalId, Box<[TopicIdPartition]>>,
     /// Events for the timeline, in order of time.
     pub events: Vec<Event>,
     /// The number of events that were not kept.

@@ -2,7 +2,6 @@
 
 use super::{Cluster, log_dir};
 use crate::recorder::moment;
-use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, TopicIdPartition};
 use checker::LossKind;
 use scenarios_file::NodeChange;
@@ -21,7 +20,7 @@ impl Cluster {
             let known = view.partitions.keys().chain(view.placed_on(node));
             let is_hit =
                 |name: String| gone.contains(&name) || has_dropped && directory == 1 && in_first.contains(&name);
-            known.copied().filter(|id| is_hit(view.partition_name(*id))).lean_collect()
+            known.copied().filter(|id| is_hit(view.partition_name(*id))).collect()
         });
         self.shared.with(|inner| {
             inner.unclean.insert(node);
@@ -42,6 +41,6 @@ impl Cluster {
         disk.files()
             .filter(|(path, _)| path.starts_with(start))
             .filter_map(|(path, _)| Some(path.rsplit('/').nth(1)?.to_owned()))
-            .lean_collect()
+            .collect()
     }
 }

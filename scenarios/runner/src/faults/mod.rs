@@ -20,6 +20,7 @@ use crate::nemesis::{Origin, Schedule, ScheduledStep};
 use crate::workload::Scene;
 use broker_env::SharedEnv;
 use broker_types::NodeId;
+use broker_types::lean::LeanMap;
 use checker::LossKind;
 use clients::Client;
 use reports::FaultLine;
@@ -128,7 +129,7 @@ pub struct Faults<'a> {
     admin: SharedEnv,
     steps: Vec<ScheduledStep>,
     /// By time, then in the order of planning.
-    due: BTreeMap<(SimTime, u64), Due>,
+    due: LeanMap<(SimTime, u64), Due>,
     planned: u64,
     /// Steps that wait for a predicate.
     waiting: Vec<usize>,
@@ -152,7 +153,7 @@ pub struct Faults<'a> {
     /// The repairs that wait for the ends of their faults.
     edits: Vec<node_edits::NodeEdit>,
     /// Since when each node has worked with the metadata that changed `min.insync.replicas` at this offset.
-    informed: BTreeMap<NodeId, (broker_types::Offset, SimTime)>,
+    informed: LeanMap<NodeId, (broker_types::Offset, SimTime)>,
     fired: Vec<bool>,
     records: Vec<Record>,
     clients: Vec<HostId>,
@@ -177,7 +178,7 @@ impl<'a> Faults<'a> {
             admin,
             fired: Vec::new(),
             steps: Vec::new(),
-            due: BTreeMap::new(),
+            due: LeanMap::new(),
             planned: 0,
             waiting: Vec::new(),
             listening: Vec::new(),
@@ -192,7 +193,7 @@ impl<'a> Faults<'a> {
             rotting: Vec::new(),
             edits: Vec::new(),
             cut: conditions::CutLinks::default(),
-            informed: BTreeMap::new(),
+            informed: LeanMap::new(),
             records: Vec::new(),
             clients,
             chance: cluster.world.entropy("faults"),

@@ -12,9 +12,9 @@
 
 use crate::cluster::members::spare_consumers;
 use broker_types::NodeId;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanCollect, LeanMap};
 use scenarios_file::{Action, Budget, Scenario};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// After this time the operating system has written a dirty page to the disk.
 const WRITE_BACK_NANOS: u64 = 30_000_000_000;
@@ -55,7 +55,7 @@ pub(super) struct FaultBudget {
     pub wipes: bool,
     unlimited: bool,
     holds: Vec<Hold>,
-    groups: BTreeMap<String, Seats>,
+    groups: LeanMap<String, Seats>,
 }
 
 /// How many more consumers the nemeses may take out of a group, and how many they may add.
@@ -78,7 +78,7 @@ impl FaultBudget {
         };
         let most = u32::try_from(brokers.len()).unwrap_or(u32::MAX).saturating_sub(1).max(1);
         let broker_limit = scenario.topics.iter().map(spare).min().unwrap_or(1).min(most);
-        let mut groups = BTreeMap::new();
+        let mut groups = LeanMap::new();
         for (_, group) in scenario.memberships() {
             let free = spare_consumers(scenario, &group.group);
             groups.entry(group.group).or_insert(Seats { taken: 0, free }).taken += group.members;

@@ -8,7 +8,7 @@
 use super::budget::{Away, FaultBudget, Hold};
 use super::schedule::{Origin, Schedule, ScheduledStep};
 use broker_types::NodeId;
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::LeanSort;
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use scenarios_file::*;
@@ -170,7 +170,7 @@ fn draw_targets(action: &mut Action, cluster: &Cluster, rng: &mut ChaCha8Rng) {
         .filter(|target| !target.is_drawn())
         .filter_map(|target| fixed(target, cluster))
         .flatten()
-        .lean_collect();
+        .collect();
     for target in targets.iter_mut().filter(|target| target.is_drawn()) {
         let all = fixed(target, cluster).unwrap_or_default();
         let free: Vec<NodeId> = all.iter().copied().filter(|node| !used.contains(node)).collect();

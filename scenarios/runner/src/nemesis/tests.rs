@@ -1,10 +1,10 @@
 use super::*;
 use broker_types::NodeId;
+use broker_types::lean::LeanSet;
 use proptest::prelude::*;
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 use scenarios_file::*;
-use std::collections::BTreeSet;
 
 /// Random numbers by name, as the simulated world has them.
 fn streams(seed: u64) -> impl FnMut(&str) -> ChaCha8Rng {
@@ -63,7 +63,7 @@ proptest! {
         for (start, end, _) in &taken {
             prop_assert!(*end <= scenario.run.duration.nanos());
             // All nodes that are away at the start of this fault.
-            let mut away: BTreeSet<&String> = BTreeSet::new();
+            let mut away: LeanSet<&String> = LeanSet::new();
             for (from, to, who) in &taken {
                 if from <= start && start < to {
                     for one in who {

@@ -11,12 +11,12 @@ pub use value::{digest, value_bytes, value_id};
 pub(crate) use value::{record_id, tombstone_header};
 
 use broker_client::{ClientError, ReceivedMetadata, TopicConfig};
+use broker_types::lean::LeanMap;
 use broker_types::{NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicIdPartition, TopicName};
 use checker::{
     Acks, ConfigAsk, ConfigRequest, History, Isolation, MetadataRead, Op, OpId, OpKind, Outcome, PartitionRead, Poll,
     ProducerIdRequest, Read, Send, SessionId, SimTime, TopicAsk, TopicRequest, ValueId,
 };
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 /// Enough for most runs. Reserved memory costs nothing until it is used, whereas growing copies everything.
@@ -39,14 +39,14 @@ struct Inner {
     attempts: recreated::Attempts,
     deleted: Vec<TopicId>,
     /// The commits that each client has sent, and whose results it has not seen.
-    sent_commits: BTreeMap<Arc<str>, Vec<(SimTime, checker::CommitOffsets)>>,
+    sent_commits: LeanMap<Arc<str>, Vec<(SimTime, checker::CommitOffsets)>>,
     sessions: u32,
-    clients: BTreeMap<SessionId, Arc<str>>,
+    clients: LeanMap<SessionId, Arc<str>>,
     values: u64,
     acked: u64,
     read: u64,
     /// The newest id of each topic that clients got metadata of.
-    topics: BTreeMap<TopicName, TopicId>,
+    topics: LeanMap<TopicName, TopicId>,
 }
 
 /// A record that is being sent, with enough data to recognize it when it is read.
@@ -388,7 +388,7 @@ pub fn polls_of(
     asked: impl Fn(broker_types::MonoTime) -> SimTime,
 ) -> Vec<(SimTime, Poll)> {
     let mut polls = Vec::with_capacity(polled.facts.len());
-    let mut used: BTreeMap<&broker_types::TopicPartition, usize> = BTreeMap::new();
+    let mut used: LeanMap<&broker_types::TopicPartition, usize> = LeanMap::new();
     for facts in &polled.facts {
         let Some(topic) = facts.topic_id else { continue };
         let mut records = Vec::with_capacity(facts.records);

@@ -2,7 +2,7 @@
 
 use super::Recorder;
 use broker_types::TopicId;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanCollect, LeanMap, LeanSet};
 use checker::{History, OpKind, SessionId, SimTime};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,8 +23,8 @@ impl Recorder {
         self.with(|inner| {
             let is_wanted =
                 |kind: &OpKind| matches!(kind, OpKind::Send(send) if topics.contains(&send.partition.topic));
-            let sessions: BTreeSet<_> =
-                inner.history.ops.iter().filter(|op| is_wanted(&op.kind)).map(|op| op.session).lean_collect();
+            let sessions: LeanSet<_> =
+                inner.history.ops.iter().filter(|op| is_wanted(&op.kind)).map(|op| op.session).collect();
             sessions.iter().filter_map(|session| Some(inner.clients.get(session)?.to_string())).lean_collect()
         })
     }
@@ -45,7 +45,7 @@ impl Recorder {
     #[doc(hidden)]
     pub fn names(&self, history: &History) -> BTreeMap<SessionId, String> {
         let clients = self.with(|inner| inner.clients.clone());
-        let mut instances: BTreeMap<&str, u32> = BTreeMap::new();
+        let mut instances: LeanMap<&str, u32> = LeanMap::new();
         let mut names = BTreeMap::new();
         for op in &history.ops {
             names.entry(op.session).or_insert_with(|| match clients.get(&op.session) {

@@ -1,9 +1,8 @@
 //! Equal polls without records. A consumer of hundreds of idle partitions makes a million of them in a minute.
 
 use broker_types::TopicIdPartition;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use checker::{Op, OpId, OpKind, Outcome, Poll, SessionId, SimTime};
-use std::collections::BTreeMap;
 
 /// How long one poll can stand for all that follow it.
 const LIMIT_NS: u64 = 1_000_000_000;
@@ -20,7 +19,7 @@ struct Last {
 /// The polls that the history does not have yet.
 #[derive(Default)]
 pub(super) struct Repeated {
-    last: BTreeMap<(SessionId, TopicIdPartition), Last>,
+    last: LeanMap<(SessionId, TopicIdPartition), Last>,
     /// The last one of each row of equal polls, and how many operations the history had then.
     ends: Vec<(usize, Op)>,
 }

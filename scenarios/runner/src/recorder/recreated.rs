@@ -4,11 +4,11 @@
 
 use super::Recorder;
 use broker_types::TopicId;
+use broker_types::lean::LeanMap;
 use checker::{Op, OpId, OpKind, Outcome, ValueId};
-use std::collections::BTreeMap;
 
 /// The topics that each value was sent to, the latest one last.
-pub(super) type Attempts = BTreeMap<ValueId, Vec<TopicId>>;
+pub(super) type Attempts = LeanMap<ValueId, Vec<TopicId>>;
 
 impl Recorder {
     /// Coordinators delete a topic's offsets with it, so later lookups of them prove nothing and are left out.

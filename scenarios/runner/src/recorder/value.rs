@@ -72,6 +72,7 @@ pub fn digest<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use broker_types::lean::LeanSet;
 
     #[test]
     fn the_digest_depends_on_each_part_and_its_place() {
@@ -80,6 +81,6 @@ mod tests {
             let [key, value, header] = [n % 4, n / 4 % 4, n / 16 % 4].map(|at| parts[at]);
             digest(key, value, n as i64 / 64, header.map(|name| (name, None)).into_iter())
         });
-        assert_eq!(digests.collect::<std::collections::BTreeSet<_>>().len(), 256);
+        assert_eq!(digests.collect::<LeanSet<_>>().len(), 256);
     }
 }

@@ -6,7 +6,7 @@ use super::wait::Wait;
 use crate::cluster::members::planned;
 use crate::recorder::moment;
 use broker_client::{Admin, ClientError, MemberDescription};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{GroupState, ShareKey};
 use broker_types::{ErrorCode, GroupId, Offset, TopicIdPartition, TopicPartition};
 use broker_wire::ApiKey;
@@ -14,7 +14,6 @@ use checker::{Awaited, Canary, GroupEnd, Op, OpKind, Outcome, SessionId};
 use reports::text::counted;
 use scenarios_file::GroupProtocol;
 use sim::SimTime;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How often the state of a group is requested.
@@ -47,7 +46,7 @@ struct Group<'a> {
     setup: &'a Setup,
     id: GroupId,
     /// Everything that it subscribes to.
-    partitions: BTreeMap<TopicPartition, TopicIdPartition>,
+    partitions: LeanMap<TopicPartition, TopicIdPartition>,
     has_static_members: bool,
     protocol: GroupProtocol,
     /// A streams group assigns nothing while one of its topics is missing.
@@ -140,7 +139,7 @@ fn sessions_end(setup: &Setup) -> Option<SimTime> {
 }
 
 fn groups(setup: &Setup) -> Vec<Group<'_>> {
-    let mut groups: BTreeMap<String, (BTreeSet<&str>, bool)> = BTreeMap::new();
+    let mut groups: LeanMap<String, (LeanSet<&str>, bool)> = LeanMap::new();
     for (number, (index, _)) in planned(&setup.scenario).into_iter().enumerate() {
         let workload = &setup.scenario.workloads[index];
         let Some((_, group)) = workload.membership() else { continue };
@@ -166,7 +165,7 @@ fn groups(setup: &Setup) -> Vec<Group<'_>> {
             is_blocked: protocol == GroupProtocol::Streams
                 && topics.iter().any(|topic| partitions(setup, topic).is_empty()),
             id: GroupId::from(name.as_str()),
-            partitions: topics.into_iter().flat_map(|topic| partitions(setup, topic)).lean_collect(),
+            partitions: topics.into_iter().flat_map(|topic| partitions(setup, topic)).collect(),
             has_static_members,
             admin: client.admin(),
             session: setup.scene.recorder.session(),
@@ -235,7 +234,7 @@ impl Group<'_> {
             "Dead" => GroupState::Dead,
             other => return Err(format!("unknown state `{other}`")),
         };
-        let owned: BTreeSet<&TopicPartition> = members.iter().flat_map(|member| &member.partitions).lean_collect();
+        let owned: LeanSet<&TopicPartition> = members.iter().flat_map(|member| &member.partitions).collect();
         let unowned = self.partitions.iter().filter(|(partition, _)| !owned.contains(partition));
         Ok(GroupEnd { group: self.id.clone(), state, unowned: unowned.map(|(_, id)| *id).collect() })
     }
@@ -347,14 +346,14 @@ impl Group<'_> {
     }
 
     /// Reads the committed offsets, and adds them to the history.
-    async fn committed(&self) -> Result<BTreeMap<TopicPartition, Offset>, ClientError> {
+    async fn committed(&self) -> Result<LeanMap<TopicPartition, Offset>, ClientError> {
         let (world, recorder) = (&self.setup.cluster.world, &self.setup.scene.recorder);
         let partitions: Vec<TopicPartition> = self.partitions.keys().cloned().collect();
         let invoked = moment(world.now());
         let found = self.admin.committed_offsets(&self.id, Some(&partitions), true).await?;
         recorder.found_offsets(self.session, invoked, moment(world.now()), &found);
         let offsets = found.offsets.into_iter();
-        Ok(offsets.filter_map(|(owned, committed)| Some((owned.partition, committed?.offset))).lean_collect())
+        Ok(offsets.filter_map(|(owned, committed)| Some((owned.partition, committed?.offset))).collect())
     }
 }
 

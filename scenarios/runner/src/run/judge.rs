@@ -9,7 +9,7 @@ use crate::planted_bugs;
 use crate::recorder::moment;
 use crate::recorder::wire::Details;
 use broker_types::CoordinatorKind;
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanCollect, LeanSet, LeanSort};
 use checker::{
     CheckOutcome, CheckResult, Context, History, Isolation, OpKind, Outcome, Progress, Read, SimTime, Verdict,
 };
@@ -17,7 +17,7 @@ use reports::account::{Account, Kind};
 use reports::{CheckLine, ClientResults, Lag, RunReport, Timeline};
 use scenarios_file::{EventKind, Scenario, Workload};
 use sim::NodePanic;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub(super) fn judge(
@@ -248,7 +248,7 @@ fn client_results(history: &History, context: &Context, errors: BTreeMap<&'stati
     let (committed, aborted) = reports::accounting::ended_without_answer(history);
     let mut results = ClientResults { committed, aborted, ..ClientResults::default() };
     // Records that were made from others.
-    let mut copies = BTreeSet::new();
+    let mut copies = LeanSet::new();
     for op in &history.ops {
         let outcomes = match &op.kind {
             OpKind::Send(send) => {

@@ -2,9 +2,9 @@
 
 use super::rules;
 use super::time_limits::millis;
+use broker_types::lean::LeanMap;
 use broker_types::observation::CoordinatorKind;
 use scenarios_file::{Bytes, Rate, Scenario, Workload};
-use std::collections::BTreeMap;
 
 /// The default of `--max-memory`.
 pub const MAX_MEMORY: Bytes = Bytes(4 << 30);
@@ -30,7 +30,7 @@ struct Load {
 
 #[derive(Default)]
 struct Traffic<'a> {
-    topics: BTreeMap<&'a str, Load>,
+    topics: LeanMap<&'a str, Load>,
     /// Transactions and administrative requests.
     operations: u128,
 }

@@ -3,10 +3,10 @@
 
 use crate::cluster::failures::{Explanation, Failure, Kind};
 use crate::cluster::node_name;
+use broker_types::lean::LeanMap;
 use checker::{CheckResult, Proof};
 use reports::text::{counted, moment};
 use reports::{FaultLine, NO_EXCEPTION, NO_NODE_FAILURE};
-use std::collections::BTreeMap;
 
 /// The checks that have no entry in the judge's registry, with their guarantees.
 pub const NODE_CHECKS: [(&str, &str); 2] = [
@@ -53,7 +53,7 @@ pub fn judge_failures(failures: &[Failure], faults: &[FaultLine], are_logged: bo
     let mut checks = Vec::from(NODE_CHECKS.map(|(id, _)| CheckResult::new(id)));
     checks.iter_mut().for_each(|check| check.opportunity(1));
 
-    let (mut exits, mut harmless) = (BTreeMap::new(), BTreeMap::new());
+    let (mut exits, mut harmless) = (LeanMap::new(), LeanMap::new());
     for failure in failures {
         let (is_exception, at) = (failure.kind == Kind::Exception, failure.situation.at);
         if let Explanation::Harmless(why) = failure.explanation {

@@ -6,12 +6,11 @@
 use super::setup::Setup;
 use crate::time_limits;
 use broker_client::{Client, IsolationLevel, OffsetSpec};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{Offset, TopicIdPartition, TopicPartition};
 use checker::Readable;
 use scenarios_file::{Topic, Workload};
 use sim::SimTime;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The pause between two questions to a leader.
@@ -30,13 +29,13 @@ pub(super) fn has_transactions(setup: &Setup, topic: &Topic) -> bool {
 pub(super) struct ReadablePartitions<'a> {
     setup: &'a Setup,
     client: Client,
-    all: BTreeMap<TopicPartition, Readable>,
+    all: LeanMap<TopicPartition, Readable>,
 }
 
 impl<'a> ReadablePartitions<'a> {
     pub(super) async fn ask(setup: &'a Setup) -> Self {
         let client = setup.scene.client(setup.admin.clone(), "final-reader");
-        let mut asked = ReadablePartitions { setup, client, all: BTreeMap::new() };
+        let mut asked = ReadablePartitions { setup, client, all: LeanMap::new() };
         let view = &setup.scene.shared;
         for topic in setup.topics().into_iter().filter(|topic| has_transactions(setup, topic)) {
             let Some(id) = view.view(|view| view.topic_id(&topic.name)) else { continue };
@@ -61,9 +60,9 @@ impl<'a> ReadablePartitions<'a> {
     }
 
     /// The partitions that cannot be read to their end yet.
-    pub(super) fn late(&self) -> BTreeSet<TopicPartition> {
+    pub(super) fn late(&self) -> LeanSet<TopicPartition> {
         let late = self.all.iter().filter(|(_, one)| one.last_stable < one.end);
-        late.map(|(partition, _)| partition.clone()).lean_collect()
+        late.map(|(partition, _)| partition.clone()).collect()
     }
 
     /// Waits for the partitions that were not readable to their end.

@@ -6,6 +6,7 @@ use crate::cluster::Cluster;
 use crate::faults::Faults;
 use crate::workload::Scene;
 use broker_env::{SharedEnv, watch};
+use broker_types::lean::LeanSet;
 use scenarios_file::Scenario;
 use sim::HostId;
 use std::sync::atomic::Ordering;
@@ -37,7 +38,7 @@ impl Setup {
         if !self.clients_follow_scenario {
             return self.scene.shared.view(|view| view.topics());
         }
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = LeanSet::new();
         let exists = |name: &str| self.scene.shared.view(|view| view.topic_id(name).is_some());
         self.scenario.all_topics().filter(|topic| exists(&topic.name) && seen.insert(&topic.name)).cloned().collect()
     }

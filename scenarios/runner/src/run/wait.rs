@@ -1,21 +1,21 @@
 //! Waiting for as long as there is progress. Only the time limit of the whole run ends a wait that still has some.
 
 use broker_types::Offset;
+use broker_types::lean::LeanMap;
 use sim::SimTime;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A deadline that moves whenever one of several offsets gets further than it ever was.
 pub(super) struct Wait<K> {
     patience: Duration,
     pub(super) deadline: SimTime,
-    furthest: BTreeMap<K, Offset>,
+    furthest: LeanMap<K, Offset>,
 }
 
 impl<K: Ord> Wait<K> {
     /// `patience` is the longest time without progress.
     pub(super) fn new(now: SimTime, patience: Duration) -> Self {
-        Wait { patience, deadline: now + patience, furthest: BTreeMap::new() }
+        Wait { patience, deadline: now + patience, furthest: LeanMap::new() }
     }
 
     pub(super) fn observe(&mut self, now: SimTime, key: K, offset: Offset) {

@@ -15,7 +15,7 @@ use crate::workload::{self, LONGEST_READ, Scene};
 use broker_client::{Client, NewTopic};
 use broker_env::{SharedEnv, TokioEnv, watch};
 use broker_security::{ClientSettings, Connector};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanCollect, LeanSet};
 use broker_types::{ErrorCode, TopicId, TopicIdPartition, TopicName};
 use checker::{Context, History, PartitionRules, SimTime, TransactionVersion, WhiteBox};
 use rand_core::Rng;
@@ -226,7 +226,7 @@ impl<'a> Torture<'a> {
     /// Reads all topics from the beginning to the end.
     async fn read_everything(&mut self) {
         let topics = self.context.topics.clone();
-        let written: BTreeSet<&String> =
+        let written: LeanSet<&String> =
             self.scenario.workloads.iter().filter_map(Workload::transactional).flat_map(|one| one.topics).collect();
         // A transaction that stays open holds back its readers until then. After that, the other topics still need a moment.
         let give_up = self.env.mono() + LONGEST_READ;

@@ -122,13 +122,13 @@ async fn request(admin: &Admin, topic: &str, ask: TopicAsk, brokers: usize) -> R
 #[cfg(test)]
 mod tests {
     use super::*;
+    use broker_types::lean::LeanSet;
     use rand_core::SeedableRng;
-    use std::collections::BTreeSet;
 
     #[test]
     fn every_kept_topic_is_configured_and_queried() {
         let (mut rng, kept) = (ChaCha8Rng::seed_from_u64(1), ["orders".to_owned(), "bills".to_owned()]);
-        let drawn: BTreeSet<_> = (0..200).filter_map(|_| draw_config(&mut rng, &kept)).collect();
+        let drawn: LeanSet<_> = (0..200).filter_map(|_| draw_config(&mut rng, &kept)).collect();
         assert_eq!(drawn.len(), 4, "{drawn:?}");
         assert_eq!(draw_config(&mut rng, &[]), None);
     }
@@ -136,7 +136,7 @@ mod tests {
     #[test]
     fn every_kind_of_request_is_drawn_for_every_topic() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
-        let drawn: BTreeSet<(u32, String)> =
+        let drawn: LeanSet<(u32, String)> =
             (0..2000).map(|_| draw(&mut rng, 3)).map(|(topic, ask)| (topic, format!("{ask:?}"))).collect();
         // Creation with three sizes, deletion, four extensions, one query for the topic and six for its partitions.
         assert_eq!(drawn.len(), 3 * (3 + 1 + 4 + 1 + 6), "{drawn:?}");

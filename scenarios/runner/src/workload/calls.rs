@@ -4,7 +4,7 @@ use super::Scene;
 use super::replies::{Expected, Replies};
 use super::share_calls;
 use broker_client::ResponseListener;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::{
     ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerEpoch, ProducerId, TopicIdPartition, TopicName,
     TopicPartition,
@@ -15,7 +15,6 @@ use broker_wire::messages::{FetchRequest, FetchResponse};
 use broker_wire::record_batch::BatchHeader;
 use broker_wire::{Request, Response};
 use checker::{Answer, BatchEnd, Call, Context, CoordinatorAnswer, FetchedPartition, Received, Sent};
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -26,7 +25,7 @@ pub(super) fn listener(
 ) -> impl Fn(NodeId, &Request, bool) -> Option<ResponseListener> + Send + Sync {
     let client = Arc::new((scene, client_id, Replies::default()));
     // The positions in the fetch session with each broker.
-    let sessions: Mutex<BTreeMap<NodeId, BTreeMap<_, _>>> = Mutex::default();
+    let sessions: Mutex<LeanMap<NodeId, LeanMap<_, _>>> = Mutex::default();
     move |node, request, has_log_start| {
         let sent = client.0.now();
         if let Request::OffsetCommit(body) = request {

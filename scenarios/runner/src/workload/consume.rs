@@ -6,10 +6,10 @@ use broker_client::{
     AutoOffsetReset, Client, ConsumedRecord, Consumer, ConsumerConfig, ConsumerEvent, IsolationLevel, OffsetSpec,
 };
 use broker_env::{SharedEnv, Task};
+use broker_types::lean::LeanMap;
 use broker_types::{MonoTime, Offset, TopicIdPartition, TopicName, TopicPartition};
 use checker::{Context, TailRead};
 use scenarios_file::{Bytes, Consume, Isolation};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The client id of the final reads.
@@ -68,7 +68,7 @@ pub(super) fn seeked(events: &[ConsumerEvent]) -> Vec<TopicPartition> {
 pub(super) struct Seeks {
     pending: Vec<TopicPartition>,
     /// The topic that each partition was last read from. Old metadata can send a consumer back to a deleted one.
-    topics: std::collections::BTreeMap<TopicPartition, Option<broker_types::TopicId>>,
+    topics: LeanMap<TopicPartition, Option<broker_types::TopicId>>,
 }
 
 impl Seeks {
@@ -223,7 +223,7 @@ pub(super) async fn read_all(
     let Some(topic_id) = described.id else { return Vec::new() };
     let admin = client.admin();
     let session = scene.recorder.session();
-    let mut ends: BTreeMap<TopicPartition, Offset> = BTreeMap::new();
+    let mut ends: LeanMap<TopicPartition, Offset> = LeanMap::new();
     for index in described.partitions.keys() {
         let partition = TopicPartition { topic: topic.clone(), partition: *index };
         let invoked = scene.now();
@@ -249,7 +249,7 @@ pub(super) async fn read_all(
         end == Offset::ZERO || consumer.position(partition).is_some_and(|position| position >= end)
     };
     // Retention can move a reader past an open transaction. Its last poll would then show one that may still end in time.
-    let (mut furthest, mut stable) = (0, BTreeMap::<i32, Offset>::new());
+    let (mut furthest, mut stable) = (0, LeanMap::<i32, Offset>::new());
     while env.mono() < deadline
         && !ends.iter().all(|(partition, end)| {
             at_end(&consumer, partition, *end) && stable.get(&partition.partition).is_none_or(|stable| stable >= end)

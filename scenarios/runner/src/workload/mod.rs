@@ -38,12 +38,12 @@ use crate::recorder::Recorder;
 use crate::recorder::wire::Origin;
 use broker_client::{Client, ClientConfig, ClientError, TopicMetadata};
 use broker_env::{SharedEnv, Task, watch};
+use broker_types::lean::LeanMap;
 use broker_types::{NodeId, TopicName};
 use broker_wire::Request;
 use checker::SimTime;
 use scenarios_file::{Scenario, Workload};
 use sim::{HostId, World};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Reads the time since the start of the traffic, which the history uses.
@@ -186,7 +186,7 @@ pub(crate) fn add_hosts(world: &World, scenario: &Scenario, custom: &[CustomClie
 pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, ClientMain)> {
     let mut clients: Vec<(&str, ClientMain)> = Vec::new();
     // The numbers go on from one workload to the next. Otherwise their producers would fence each other, or share accounts.
-    let (mut banks, mut appenders, mut accounts, mut producers) = (0, 0, 0, BTreeMap::<String, u32>::new());
+    let (mut banks, mut appenders, mut accounts, mut producers) = (0, 0, 0, LeanMap::<String, u32>::new());
     let mut next_id = |prefix: &str| {
         let count = producers.entry(prefix.to_owned()).or_default();
         *count += 1;
@@ -267,7 +267,7 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
         };
         clients.push(("member", main));
     }
-    let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
+    let mut counts: LeanMap<&str, u32> = LeanMap::new();
     let named = clients.into_iter().map(|(kind, main)| {
         let count = counts.entry(kind).or_default();
         *count += 1;

@@ -2,12 +2,12 @@
 
 use super::Scene;
 use crate::recorder::record_id;
+use broker_types::lean::LeanSet;
 use broker_wire::Request;
 use broker_wire::messages::convert::from_optional_uuid;
 use broker_wire::record_batch::split_fetched_batches;
 use bytes::Bytes;
 use checker::ValueId;
-use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 /// The most bytes that one batch may have without compression.
@@ -16,7 +16,7 @@ const MAX_BATCH_BYTES: usize = 1 << 30;
 /// Returns a listener for the requests of one client.
 pub(super) fn listener(scene: Scene) -> impl Fn(&Request) + Send + Sync {
     // The first value of each batch so far.
-    let sent = Mutex::new(BTreeSet::new());
+    let sent = Mutex::new(LeanSet::new());
     let deletes_topics = scene
         .shared
         .settings(|settings| settings.scenario.all_topics().any(|topic| settings.scenario.deletes(&topic.name)));

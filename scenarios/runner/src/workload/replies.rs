@@ -2,7 +2,7 @@
 
 use super::Scene;
 use broker_client::Limits;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::{ErrorCode, GroupId, MemberId, NodeId, Offset, TopicIdPartition};
 use broker_wire::messages::convert::{from_error_code, from_topic_name, from_uuid};
 use broker_wire::messages::produce_request::TopicProduceData;
@@ -10,7 +10,7 @@ use broker_wire::messages::{FetchResponse, ProduceResponse};
 use broker_wire::record_batch::BatchHeader;
 use broker_wire::{Request, Response};
 use checker::{About, NumberedBatch, Reply, SimTime, WantedPartition, Work};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Mutex;
 
 /// The hosts of the workloads that only produce and consume. Other clients make mistakes, or guess at the state of the cluster.
@@ -19,7 +19,7 @@ const VALID_CLIENTS: [&str; 5] = ["producer-", "consumer-", "member-", "bank-", 
 /// The responses of one client.
 #[derive(Default)]
 pub(super) struct Replies {
-    last_answers: Mutex<BTreeMap<NodeId, SimTime>>,
+    last_answers: Mutex<LeanMap<NodeId, SimTime>>,
 }
 
 /// A reply without the parts that the response adds.

@@ -9,10 +9,10 @@ use super::{LONGEST_READ, Scene};
 use crate::recorder::Meaning;
 use broker_client::{Client, ConsumedRecord};
 use broker_env::{SharedEnv, Task};
+use broker_types::lean::LeanMap;
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use scenarios_file::{Isolation, Transfer};
-use std::collections::BTreeMap;
 
 /// The most tokens in one transfer.
 const MOST: i64 = 20;
@@ -31,7 +31,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transfer, id: String, 
         let accounts = first..first + u64::from(workload.accounts);
         let interval = workload.rate.interval() * workload.clients.max(1);
         let mut stop = scene.stop.clone();
-        let mut balances = BTreeMap::new();
+        let mut balances = LeanMap::new();
         // Even if the run ends early, all accounts are opened: the judge expects their tokens.
         while balances.is_empty() || !*stop.borrow_and_update() {
             let (session, mut producer) = producers.next().await;
@@ -65,7 +65,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transfer, id: String, 
 }
 
 /// The new balances of two accounts.
-fn transfer(balances: &BTreeMap<u64, i64>, rng: &mut ChaCha8Rng) -> Vec<(u64, i64)> {
+fn transfer(balances: &LeanMap<u64, i64>, rng: &mut ChaCha8Rng) -> Vec<(u64, i64)> {
     let count = balances.len();
     // The cluster has lost all other accounts. Opening them again would hide that.
     if count == 1 {
@@ -86,8 +86,8 @@ async fn restore(
     client: &Client,
     topic: &Output,
     accounts: &std::ops::Range<u64>,
-) -> Option<BTreeMap<u64, i64>> {
-    let mut balances = BTreeMap::new();
+) -> Option<LeanMap<u64, i64>> {
+    let mut balances = LeanMap::new();
     let take = |record: &ConsumedRecord| {
         let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok());
         let account = key.and_then(|key| key.strip_prefix("account-")?.parse().ok());

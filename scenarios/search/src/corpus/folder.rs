@@ -4,12 +4,11 @@
 //! one, and two merge by copying.
 
 use super::pool::{Entry, Pool};
-use broker_types::lean::LeanSort;
+use broker_types::lean::Entry::{Occupied, Vacant};
+use broker_types::lean::{LeanMap, LeanSort};
 use reports::reach::Signals;
 use scenarios_file::{ClientKind, MAX_FILE_BYTES};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry::{Occupied, Vacant};
 use std::io::{self, Error, ErrorKind, Read, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -168,7 +167,7 @@ fn tolerate(kind: ErrorKind, result: io::Result<()>) -> io::Result<()> {
 
 /// Adds kept files to the corpus in `dir`. Returns how many scenarios it then has for their purposes, and the files that were left out.
 pub fn merge<'a>(files: &'a [PathBuf], dir: &Path) -> io::Result<(usize, Vec<&'a PathBuf>)> {
-    let (mut corpora, mut unusable) = (BTreeMap::<String, Corpus>::new(), Vec::new());
+    let (mut corpora, mut unusable) = (LeanMap::<String, Corpus>::new(), Vec::new());
     // Those of `dir` itself can be replaced meanwhile.
     for path in files.iter().filter(|path| path.exists()) {
         let text = load(path).unwrap_or_default();

@@ -8,10 +8,9 @@ use super::pool::Entry;
 use crate::explore::{Plan, Record, seed_of};
 use crate::swarm::Dice;
 use broker_types::Mark;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use reports::reach::{Feature, Signal, Signals};
 use scenarios_file::{ClientKind, Scenario};
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
@@ -41,11 +40,11 @@ pub struct Guide {
 struct State {
     corpus: Corpus,
     /// How many runs have reached each signal, or were chosen for it. Those of earlier campaigns count if they were kept.
-    counts: BTreeMap<Signal, u64>,
+    counts: LeanMap<Signal, u64>,
     /// The number of runs that are part of those two.
     learned: u64,
     /// The later runs that have ended, each with its entry if it has passed.
-    ended: BTreeMap<u64, (Signals, Option<Arc<Entry>>)>,
+    ended: LeanMap<u64, (Signals, Option<Arc<Entry>>)>,
     /// Those of the runs 1, 3, 5 and so on, if they are variants.
     choices: Vec<Option<Choice>>,
     error: Option<io::Error>,
@@ -64,7 +63,7 @@ impl Entry {
 
 impl Guide {
     pub fn new(corpus: Corpus, plan: &Plan) -> Self {
-        let (counts, ended) = (corpus.pool.counts(), BTreeMap::new());
+        let (counts, ended) = (corpus.pool.counts(), LeanMap::new());
         let state = State { corpus, counts, learned: 0, ended, choices: Vec::new(), error: None };
         Guide { campaign: plan.campaign, shard: plan.shard, state: state.into(), has_learned: Condvar::new() }
     }

@@ -1,5 +1,6 @@
 //! Which scenarios are worth keeping.
 
+use broker_types::lean::LeanMap;
 use reports::reach::{Signal, Signals};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -76,8 +77,8 @@ impl Pool {
     }
 
     /// How many entries have each signal.
-    pub(super) fn counts(&self) -> BTreeMap<Signal, u64> {
-        let mut counts = BTreeMap::new();
+    pub(super) fn counts(&self) -> LeanMap<Signal, u64> {
+        let mut counts = LeanMap::new();
         for signal in self.entries.values().flat_map(|(entry, _)| entry.signals.iter()) {
             *counts.entry(signal).or_default() += 1;
         }

@@ -1,8 +1,9 @@
 use super::pool::{Entry, MAX_ENTRIES, Pool};
 use super::*;
 use crate::explore::{Named, Plan, Record, Source, in_parallel};
+use broker_types::lean::LeanSet;
 use reports::reach::{Signal, Signals};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,7 +17,7 @@ fn entry(name: &str, events: u64, reached: &str) -> Arc<Entry> {
 }
 
 fn names(pool: &Pool) -> String {
-    BTreeSet::from_iter(pool.entries.values().map(|(entry, _)| entry.scenario().name)).into_iter().collect()
+    LeanSet::from_iter(pool.entries.values().map(|(entry, _)| entry.scenario().name)).into_iter().collect()
 }
 
 fn files(dir: &Path) -> Vec<PathBuf> {

@@ -1,13 +1,13 @@
 //! Which runs a campaign has.
 
 use crate::swarm;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::planted::Bug;
 use scenarios_file::Software;
 use scenarios_file::{CatalogEntry, Scenario};
 use scenarios_spec::RunSpec;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The seed of run `k`: xxh3 (64 bits) over the campaign and `k`, eight bytes little-endian each.
@@ -192,7 +192,7 @@ impl Plan {
 
 /// The names of scenarios, one of each folder in turn, so that a short campaign reaches all families.
 pub fn interleaved(entries: impl Iterator<Item = CatalogEntry>) -> Vec<String> {
-    let (mut taken, mut names) = (BTreeMap::new(), Vec::new());
+    let (mut taken, mut names) = (LeanMap::new(), Vec::new());
     for entry in entries {
         let round = taken.entry(Path::new(&entry.path).with_file_name("")).or_insert(0);
         *round += 1;

@@ -2,6 +2,7 @@
 
 use super::{Done, Ending};
 use crate::rerun::{Compared, OtherRun};
+use broker_types::lean::LeanMap;
 use checker::Verdict;
 use reports::RunReport;
 use reports::account::Totals;
@@ -65,8 +66,8 @@ pub struct Record {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) kinds: BTreeMap<String, bool>,
     /// What a gate has decided about them.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) decisions: BTreeMap<String, Decision>,
+    #[serde(default, skip_serializing_if = "LeanMap::is_empty")]
+    pub(crate) decisions: LeanMap<String, Decision>,
 }
 
 /// The scenario of a run that no seed draws again, because it came from a corpus.

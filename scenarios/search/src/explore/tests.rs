@@ -1,8 +1,9 @@
 use super::*;
 use crate::rerun::Compared;
+use broker_types::lean::{LeanMap, LeanSet};
 use checker::Verdict;
 use scenarios_runner::run::Options;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,7 +58,7 @@ fn seeds_of_campaigns_never_change() {
 
 #[test]
 fn every_run_belongs_to_exactly_one_shard() {
-    let mut seen = BTreeSet::new();
+    let mut seen = LeanSet::new();
     let mut runs = 0;
     for shard in 0..4 {
         let plan = plan(10, (shard, 4));
@@ -78,7 +79,7 @@ fn results_do_not_depend_on_the_number_of_jobs() {
         plan.jobs = jobs;
         let plan = Arc::new(plan);
         let campaign = Campaign::start(plan.clone());
-        let (mut summary, mut prints) = (Summary::default(), BTreeMap::new());
+        let (mut summary, mut prints) = (Summary::default(), LeanMap::new());
         while let Ok(next) = campaign.next(std::time::Duration::from_secs(60)) {
             let Some(done) = next else { continue };
             let Ending::Judged(report) = &done.ending else { panic!("{:?}", done.ending) };
@@ -138,11 +139,11 @@ fn a_swarm_passes_with_under_five_percent_of_inconclusive_runs() {
 #[test]
 fn the_first_runs_reach_every_family_of_the_catalog() {
     let catalog = scenarios_file::list_catalog();
-    let family: BTreeMap<_, _> = catalog.iter().map(|entry| (&entry.name, entry.path.rsplit('/').nth(1))).collect();
-    let all: BTreeSet<_> = family.values().collect();
+    let family: LeanMap<_, _> = catalog.iter().map(|entry| (&entry.name, entry.path.rsplit('/').nth(1))).collect();
+    let all: LeanSet<_> = family.values().collect();
     let names = interleaved(catalog.iter().cloned());
-    assert_eq!(names[..all.len()].iter().map(|name| &family[name]).collect::<BTreeSet<_>>(), all);
-    assert_eq!(BTreeSet::from_iter(names).len(), catalog.len());
+    assert_eq!(names[..all.len()].iter().map(|name| &family[name]).collect::<LeanSet<_>>(), all);
+    assert_eq!(LeanSet::from_iter(names).len(), catalog.len());
 }
 
 #[test]

@@ -239,9 +239,9 @@ impl Draw<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
+    use broker_types::lean::LeanSet;
 
-    fn words(apis: &[ApiKey], may_restart: bool) -> BTreeSet<&'static str> {
+    fn words(apis: &[ApiKey], may_restart: bool) -> LeanSet<&'static str> {
         let requests = apis.iter().map(|api| (*api, 20)).collect();
         let mut system = System::default();
         if apis.len() > 1 {
@@ -280,6 +280,6 @@ mod tests {
                 .is_disjoint(&["kill-command", "restart-command", "power-off-command", "skip-time"].into())
         );
         assert_eq!(words(&[Metadata], true), ["crash", "isolate", "power-loss", "shutdown"].into());
-        assert_eq!(words(&[], true), BTreeSet::new());
+        assert_eq!(words(&[], true), LeanSet::new());
     }
 }

@@ -9,6 +9,7 @@ mod services;
 
 use crate::corpus::{Choice, Guide};
 use crate::explore::{Failure, Record, Source, seed_of};
+use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
 use scenarios_application::outside::guests::Role;
 use scenarios_application::outside::{AFTER_FAILURE, Finished, MAX_TIME_LIMIT};
@@ -151,7 +152,7 @@ pub struct Draws {
     /// Run 0 has started a JVM, and the agent is there.
     delays_threads: bool,
     /// For each kind of failure, the run of this process with the fewest faults.
-    failed: Mutex<BTreeMap<String, Attempt>>,
+    failed: Mutex<LeanMap<String, Attempt>>,
 }
 
 impl Draws {
@@ -170,7 +171,7 @@ impl Draws {
         Draws { hunter, system, delays_threads, requests: without_faults.requests.clone(), failed: Mutex::default() }
     }
 
-    fn failed(&self) -> MutexGuard<'_, BTreeMap<String, Attempt>> {
+    fn failed(&self) -> MutexGuard<'_, LeanMap<String, Attempt>> {
         self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

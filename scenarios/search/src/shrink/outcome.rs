@@ -1,6 +1,5 @@
 //! What the search keeps of a run.
 
-use broker_types::lean::LeanCollect;
 use broker_types::planted::Bug;
 use checker::Verdict;
 use reports::RunReport;
@@ -75,7 +74,7 @@ fn of_report(report: &RunReport) -> Outcome {
     let steps = |had_effect: bool| {
         let faults = report.timeline.faults.iter();
         let faults = faults.filter(|fault| fault.effects.values().any(|count| *count > 0) == had_effect);
-        faults.filter_map(|fault| fault.step).lean_collect()
+        faults.filter_map(|fault| fault.step).collect()
     };
     Outcome {
         ending,

@@ -1,9 +1,9 @@
 //! Runs candidates in parallel, with the results and the cost of running them in turn.
 
 use super::outcome::Outcome;
+use broker_types::lean::LeanMap;
 use broker_types::planted::Bug;
 use scenarios_file::Scenario;
-use std::collections::BTreeMap;
 
 pub(super) type Simulate<'a> = &'a (dyn Fn(&Scenario, u64, Option<Bug>) -> Outcome + Sync);
 
@@ -27,14 +27,14 @@ pub(super) struct Runner<'s> {
     simulate: Simulate<'s>,
     jobs: usize,
     /// Runs that the search has asked for.
-    used: BTreeMap<Key, Outcome>,
+    used: LeanMap<Key, Outcome>,
     /// Runs that spare jobs made in advance. They count against the budget only when the search asks for them.
-    ahead: BTreeMap<Key, Outcome>,
+    ahead: LeanMap<Key, Outcome>,
 }
 
 impl<'s> Runner<'s> {
     pub(super) fn new(simulate: Simulate<'s>, jobs: usize) -> Self {
-        Runner { simulate, jobs, used: BTreeMap::new(), ahead: BTreeMap::new() }
+        Runner { simulate, jobs, used: LeanMap::new(), ahead: LeanMap::new() }
     }
 
     /// The outcome of a run that the search has asked for before.

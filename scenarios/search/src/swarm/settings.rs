@@ -8,7 +8,6 @@ use super::safety::Safety;
 use super::themes::Theme;
 use broker_core::metadata::{Support, TopicKey};
 use broker_node::{KafkaKey, KeyState};
-use broker_types::lean::LeanCollect;
 use scenarios_file::{
     Config, ConfigKey, ConfigScope, ConfigValue, GroupAssignor, GroupMembership, GroupProtocol, Scenario, config_keys,
 };
@@ -175,14 +174,14 @@ pub(super) fn can_run(scenario: &Scenario) -> bool {
 
 /// One setting of a topic, or none.
 pub(super) fn of_topic(dice: &mut Dice, safety: Safety) -> Config {
-    dice.pick(keys(ConfigScope::Topic, safety)).and_then(|key| entry(key, dice)).into_iter().lean_collect()
+    dice.pick(keys(ConfigScope::Topic, safety)).and_then(|key| entry(key, dice)).into_iter().collect()
 }
 
 /// One broker key that can change at run time.
 pub(super) fn of_running_broker(dice: &mut Dice, safety: Safety) -> Option<Config> {
     let can_change = |name: &str| TopicKey::of_broker_key(name).is_some_and(|(key, _)| key.is_dynamic(name));
     let key = dice.pick(keys(ConfigScope::Broker, safety).filter(|key| can_change(key.name)))?;
-    Some([entry(key, dice)?].into_iter().lean_collect())
+    Some([entry(key, dice)?].into_iter().collect())
 }
 
 pub(super) fn keys(scope: ConfigScope, safety: Safety) -> impl Iterator<Item = &'static ConfigKey> {

@@ -1,6 +1,6 @@
 use super::*;
+use broker_types::lean::LeanSet;
 use scenarios_file::{ACTIONS, ConfigScope};
-use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 static DRAWS: LazyLock<Vec<Scenario>> = LazyLock::new(|| (0..400).map(draw).collect());
@@ -42,12 +42,12 @@ fn each_field_of_each_workload_varies() {
     let workloads = DRAWS.iter().flat_map(|scenario| &scenario.workloads);
     let workloads: Vec<_> = workloads.map(|workload| serde_json::to_value(workload).unwrap()).collect();
     let schema = scenarios_file::schema();
-    let mut constant = BTreeSet::new();
+    let mut constant = LeanSet::new();
     for kind in schema["definitions"]["Workload"]["oneOf"].as_array().unwrap() {
         let (word, arguments) = kind["properties"].as_object().unwrap().iter().next().unwrap();
         let arguments = schema.pointer(&arguments["$ref"].as_str().unwrap()[1..]).unwrap();
         for field in arguments["properties"].as_object().unwrap().keys() {
-            let values: BTreeSet<_> =
+            let values: LeanSet<_> =
                 workloads.iter().filter_map(|one| Some(one.get(word)?[field].to_string())).collect();
             constant.extend((values.len() < 2).then_some(field.as_str()));
         }
@@ -104,14 +104,14 @@ fn upgrades_are_finished_left_or_rolled_back() {
         scenario.to_toml().parse::<Scenario>().unwrap().steps.pop().unwrap().action.word()
     };
     assert_eq!(
-        (0..30).map(last_step).collect::<BTreeSet<_>>(),
+        (0..30).map(last_step).collect::<LeanSet<_>>(),
         ["rolling-rollback", "rolling-upgrade", "upgrade-features"].into()
     );
 }
 
 #[test]
 fn each_corner_has_its_fault_and_the_turns_reach_all() {
-    let mut seen = BTreeSet::new();
+    let mut seen = LeanSet::new();
     for (turn, corner) in CORNERS.iter().enumerate() {
         let text = draw_with(turn as u64, Some(corner.theme), Some(corner)).to_toml();
         let has_fields =

@@ -6,7 +6,7 @@ use super::{OpenFiles, Work, changes};
 use crate::paths::{bytes, path_from};
 use crate::protocol::{Change, DiskWork, Setup, Wire};
 use broker_env::{OpenMode, SharedEnv};
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
@@ -19,10 +19,10 @@ const TYPE: u32 = 0o170_000;
 
 /// The folders whose names have changed since their last sync, each with the number of its last change.
 #[derive(Clone, Default)]
-struct Unsynced(Arc<Mutex<BTreeMap<PathBuf, u64>>>);
+struct Unsynced(Arc<Mutex<LeanMap<PathBuf, u64>>>);
 
 impl Unsynced {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<PathBuf, u64>> {
+    fn lock(&self) -> MutexGuard<'_, LeanMap<PathBuf, u64>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -31,7 +31,7 @@ pub(super) struct Folders {
     env: SharedEnv,
     roots: Vec<PathBuf>,
     /// The index of the file system of each inode.
-    inodes: BTreeMap<u32, usize>,
+    inodes: LeanMap<u32, usize>,
     files: OpenFiles,
     /// The last inode that was created, and its mode. Its first name follows.
     newest: (u32, u32),
@@ -46,7 +46,7 @@ impl Folders {
         files: &OpenFiles,
         setup: &mut Vec<Setup>,
     ) -> io::Result<Self> {
-        let (disk, mut inodes, unsynced) = (env.disk(), BTreeMap::new(), Unsynced::default());
+        let (disk, mut inodes, unsynced) = (env.disk(), LeanMap::new(), Unsynced::default());
         let (mut records, mut contents, mut inode) = (Vec::new(), Vec::new(), 0);
         for (root, path) in roots.iter().enumerate() {
             disk.create_dir_all(path).await?;

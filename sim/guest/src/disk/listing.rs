@@ -5,12 +5,12 @@ use super::{DiskContent, changes};
 use crate::paths::path_from;
 use crate::protocol::Change;
 use crate::real_files::FileStatus;
+use broker_types::lean::LeanMap;
 use bytes::Bytes;
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Removes a name and all names below it, and returns them.
-fn take_tree(names: &mut BTreeMap<PathBuf, u32>, root: &Path) -> Vec<(PathBuf, u32)> {
+fn take_tree(names: &mut LeanMap<PathBuf, u32>, root: &Path) -> Vec<(PathBuf, u32)> {
     let below = names.range(root.to_owned()..).take_while(|(path, _)| path.starts_with(root));
     let paths: Vec<PathBuf> = below.map(|(path, _)| path.clone()).collect();
     paths.iter().filter_map(|path| names.remove_entry(path)).collect()
@@ -19,12 +19,12 @@ fn take_tree(names: &mut BTreeMap<PathBuf, u32>, root: &Path) -> Vec<(PathBuf, u
 /// What a host has written: each path with its [`FileStatus::kind`], and its content or the target of its link.
 #[must_use]
 pub fn written_files(disk: DiskContent) -> Vec<(PathBuf, u32, Bytes)> {
-    let disk = BTreeMap::from_iter(disk);
+    let disk = LeanMap::from_iter(disk);
     let Some(records) = disk.get(JOURNAL).map(|bytes| journal::read(bytes).0.concat()) else {
         return disk.into_iter().map(|(path, content)| (path.into(), FileStatus::FILE, content)).collect();
     };
 
-    let (mut names, mut inodes) = (BTreeMap::new(), BTreeMap::new());
+    let (mut names, mut inodes) = (LeanMap::new(), LeanMap::new());
     for change in changes(&records) {
         match change {
             Change::Inode { inode, mode, target } => {

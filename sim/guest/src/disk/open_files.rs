@@ -3,7 +3,7 @@
 use super::Work;
 use crate::protocol::Setup;
 use broker_env::File;
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -22,10 +22,10 @@ struct OpenFile {
 
 /// By inode. Clones are the same table.
 #[derive(Clone, Default)]
-pub(crate) struct OpenFiles(Arc<Mutex<BTreeMap<u32, OpenFile>>>);
+pub(crate) struct OpenFiles(Arc<Mutex<LeanMap<u32, OpenFile>>>);
 
 impl OpenFiles {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u32, OpenFile>> {
+    fn lock(&self) -> MutexGuard<'_, LeanMap<u32, OpenFile>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,9 +1,8 @@
 //! How the leader of a classic group distributes the partitions.
 
 use super::subscription::Subscription;
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{MemberId, TopicName, TopicPartition};
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// An entry of `partition.assignment.strategy`.
@@ -30,13 +29,13 @@ impl Assignor {
     pub(super) fn assign(
         self,
         members: &[Member],
-        partitions: &BTreeMap<TopicName, i32>,
-    ) -> BTreeMap<MemberId, Vec<TopicPartition>> {
+        partitions: &LeanMap<TopicName, i32>,
+    ) -> LeanMap<MemberId, Vec<TopicPartition>> {
         let assigned = match self {
             Assignor::Range => range(members, partitions),
             Assignor::CooperativeSticky => cooperative_sticky(members, partitions),
         };
-        members.iter().zip(assigned).map(|(member, own)| (member.id.clone(), own.into_iter().collect())).lean_collect()
+        members.iter().zip(assigned).map(|(member, own)| (member.id.clone(), own.into_iter().collect())).collect()
     }
 }
 
@@ -55,13 +54,13 @@ impl Member {
 }
 
 /// The partitions of each member, in the order of the members.
-type Assigned = Vec<BTreeSet<TopicPartition>>;
+type Assigned = Vec<LeanSet<TopicPartition>>;
 
-fn range(members: &[Member], partitions: &BTreeMap<TopicName, i32>) -> Assigned {
+fn range(members: &[Member], partitions: &LeanMap<TopicName, i32>) -> Assigned {
     let mut order: Vec<usize> = (0..members.len()).collect();
     // Static members come first, by their lasting id, so that a restart does not move partitions.
     order.lean_sort_by_key(|at| (members[*at].instance.is_none(), &members[*at].instance, &members[*at].id));
-    let mut assigned = vec![BTreeSet::new(); members.len()];
+    let mut assigned = vec![LeanSet::new(); members.len()];
     for (topic, count) in partitions {
         let readers: Vec<usize> = order.iter().copied().filter(|at| members[*at].reads(topic)).collect();
         let mut left = *count;
@@ -81,9 +80,9 @@ fn share(count: i32, members: usize) -> i32 {
     (count + members - 1) / members
 }
 
-fn cooperative_sticky(members: &[Member], partitions: &BTreeMap<TopicName, i32>) -> Assigned {
+fn cooperative_sticky(members: &[Member], partitions: &LeanMap<TopicName, i32>) -> Assigned {
     let owners = owners(members, partitions);
-    let mut assigned = vec![BTreeSet::new(); members.len()];
+    let mut assigned = vec![LeanSet::new(); members.len()];
     for (partition, owner) in &owners {
         if let Some(owner) = owner {
             assigned[*owner].insert(partition.clone());
@@ -112,8 +111,8 @@ fn cooperative_sticky(members: &[Member], partitions: &BTreeMap<TopicName, i32>)
 
 /// Every partition that a member claims to own, with its valid owner: the claim of the newest generation. Two claims of the
 /// same generation contradict each other, so neither is valid (KAFKA-12984, KAFKA-14639).
-fn owners(members: &[Member], partitions: &BTreeMap<TopicName, i32>) -> BTreeMap<TopicPartition, Option<usize>> {
-    let mut claims: BTreeMap<TopicPartition, (Option<i32>, Option<usize>)> = BTreeMap::new();
+fn owners(members: &[Member], partitions: &LeanMap<TopicName, i32>) -> LeanMap<TopicPartition, Option<usize>> {
+    let mut claims: LeanMap<TopicPartition, (Option<i32>, Option<usize>)> = LeanMap::new();
     for (at, member) in members.iter().enumerate() {
         let generation = member.subscription.generation;
         for partition in &member.subscription.owned {
@@ -129,7 +128,7 @@ fn owners(members: &[Member], partitions: &BTreeMap<TopicName, i32>) -> BTreeMap
                 .or_insert((generation, owner));
         }
     }
-    claims.into_iter().map(|(partition, (_, owner))| (partition, owner)).lean_collect()
+    claims.into_iter().map(|(partition, (_, owner))| (partition, owner)).collect()
 }
 
 /// Moves partitions from members with many to members with few, until no move makes it fairer.
@@ -224,7 +223,7 @@ mod tests {
             count in 0..20_i32,
             sizes in prop::collection::vec(0..8_usize, 1..6),
         ) {
-            let partitions = BTreeMap::from([(TopicName::from("t"), count)]);
+            let partitions = LeanMap::from([(TopicName::from("t"), count)]);
             let mut free: Vec<TopicPartition> = (0..count).map(|n| TopicPartition::new("t", n)).collect();
             let mut members: Vec<Member> = sizes.iter().enumerate().map(|(at, size)| {
                 let mut member = member(&format!("m{at}"), &["t"], 1, &[]);

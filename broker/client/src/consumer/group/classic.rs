@@ -15,7 +15,7 @@ use super::requests::{Ask, Identity, Output, error_of, is_temporary};
 use super::subscription::{Assignment, Subscription};
 use super::{GroupConfig, OwnedPartition, Subscribed};
 use crate::connection::Answer;
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::{ErrorCode, MemberId, MonoTime, TopicId, TopicName, TopicPartition};
 use broker_wire::messages::groups::{
     JoinGroupMember, JoinGroupProtocol, LeavingMember, LeavingMembers, SyncGroupAssignment,
@@ -24,7 +24,6 @@ use broker_wire::messages::{
     DescribeGroupsRequest, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, Request, Response,
     SyncGroupRequest,
 };
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -81,7 +80,7 @@ pub(super) struct Classic {
     /// The member had to give up partitions. Others get them when it joins again.
     joins_again: bool,
     /// The topics that this member assigned as the leader.
-    assigned: BTreeMap<TopicName, (Option<TopicId>, i32)>,
+    assigned: LeanMap<TopicName, (Option<TopicId>, i32)>,
     /// The last generation that this member led.
     led: Option<i32>,
     /// This leader took over an assignment that it has not seen (KIP-814), or sent two for one generation, of which either may win.
@@ -109,7 +108,7 @@ impl Classic {
             heartbeat_at: MonoTime(0),
             is_silent: false,
             joins_again: false,
-            assigned: BTreeMap::new(),
+            assigned: LeanMap::new(),
             led: None,
             has_unseen_assignment: false,
             describing: None,
@@ -206,12 +205,12 @@ impl Classic {
             let found = context.topics.topic(&topic);
             (topic, if let Topic::Known { id, partitions } = found { (id, partitions) } else { (None, 0) })
         });
-        self.assigned = found.lean_collect();
-        let partitions = self.assigned.iter().map(|(topic, (_, count))| (topic.clone(), *count)).lean_collect();
+        self.assigned = found.collect();
+        let partitions = self.assigned.iter().map(|(topic, (_, count))| (topic.clone(), *count)).collect();
         let assignor = self.config.assignors.iter().find(|assignor| *assignor.name() == *protocol);
         let assignments = match assignor {
             Some(assignor) if !keeps => assignor.assign(&members, &partitions),
-            _ => BTreeMap::new(),
+            _ => LeanMap::new(),
         };
         let assignments = assignments.into_iter().map(|(member, partitions)| SyncGroupAssignment {
             member,
@@ -263,8 +262,8 @@ impl Classic {
     }
 
     /// Takes out the assigned partitions whose topics are in the metadata now.
-    fn identified(&mut self, context: &Context<'_>) -> BTreeMap<TopicPartition, Option<TopicId>> {
-        let mut found = BTreeMap::new();
+    fn identified(&mut self, context: &Context<'_>) -> LeanMap<TopicPartition, Option<TopicId>> {
+        let mut found = LeanMap::new();
         self.unidentified.retain(|partition| {
             let Topic::Known { id, .. } = context.topics.topic(&partition.topic) else { return true };
             found.insert(partition.clone(), id);

@@ -9,13 +9,12 @@ use super::requests::{Ask, Identity, Output, error_of, is_temporary};
 use super::streams;
 use super::{GroupConfig, Subscribed};
 use crate::connection::Answer;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, MemberId, MonoTime, TopicPartition};
 use broker_wire::messages::groups::TopicPartitions;
 use broker_wire::messages::streams::{TaskIds, Tasks};
 use broker_wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, Request, Response};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -183,7 +182,7 @@ impl ConsumerProtocol {
             (self.unresolved, self.resolved, self.inputs) = (Some(inputs.clone()), None, inputs);
         }
         let Some(assignment) = &self.unresolved else { return };
-        let mut target = BTreeMap::new();
+        let mut target = LeanMap::new();
         let mut unknown = Vec::new();
         for topic in assignment {
             match context.topics.name(topic.topic) {
@@ -209,7 +208,7 @@ impl ConsumerProtocol {
 
 /// What the member holds, by topic id.
 fn held(context: &Context<'_>) -> Vec<TopicPartitions> {
-    let mut topics: BTreeMap<_, Vec<i32>> = BTreeMap::new();
+    let mut topics: LeanMap<_, Vec<i32>> = LeanMap::new();
     for owned in context.ownership.held() {
         if let Some(id) = owned.topic_id {
             topics.entry(id).or_default().push(owned.partition.partition);

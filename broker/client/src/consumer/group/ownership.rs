@@ -11,8 +11,8 @@
 //! Partitions that the application does not know yet are taken back without its involvement.
 
 use super::events::{OffsetAndMetadata, OwnedPartition};
+use broker_types::lean::LeanMap;
 use broker_types::{MonoTime, TopicId, TopicName, TopicPartition};
-use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Stage {
@@ -54,8 +54,8 @@ pub(super) enum Change {
 /// The partitions of one member.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Ownership {
-    held: BTreeMap<TopicPartition, Held>,
-    target: BTreeMap<TopicPartition, Option<TopicId>>,
+    held: LeanMap<TopicPartition, Held>,
+    target: LeanMap<TopicPartition, Option<TopicId>>,
     /// There is a new assignment, which must be reported even if it changes nothing.
     is_new: bool,
     /// When the partitions in [`Stage::Lost`] were lost.
@@ -65,14 +65,14 @@ pub(super) struct Ownership {
 
 impl Ownership {
     /// Sets the partitions that the group assigned. Returns whether others must be given up.
-    pub(super) fn assign(&mut self, target: BTreeMap<TopicPartition, Option<TopicId>>) -> bool {
+    pub(super) fn assign(&mut self, target: LeanMap<TopicPartition, Option<TopicId>>) -> bool {
         self.target = target;
         self.is_new = true;
         self.follow()
     }
 
     /// Adds partitions to the current assignment.
-    pub(super) fn assign_more(&mut self, mut more: BTreeMap<TopicPartition, Option<TopicId>>) {
+    pub(super) fn assign_more(&mut self, mut more: LeanMap<TopicPartition, Option<TopicId>>) {
         if !more.is_empty() {
             self.target.append(&mut more);
             self.is_new = true;
@@ -260,7 +260,7 @@ mod tests {
     use super::*;
     use broker_types::{Offset, Uuid};
 
-    fn target(partitions: &[i32]) -> BTreeMap<TopicPartition, Option<TopicId>> {
+    fn target(partitions: &[i32]) -> LeanMap<TopicPartition, Option<TopicId>> {
         partitions.iter().map(|partition| (TopicPartition::new("t", *partition), Some(Uuid(1)))).collect()
     }
 
@@ -342,7 +342,7 @@ mod tests {
     fn a_recreated_topic_has_other_partitions() {
         let mut ownership = owning(&[0]);
         let hold = ownership.hold(&TopicPartition::new("t", 0));
-        ownership.assign(BTreeMap::from([(TopicPartition::new("t", 0), Some(Uuid(2)))]));
+        ownership.assign(LeanMap::from([(TopicPartition::new("t", 0), Some(Uuid(2)))]));
         assert!(matches!(ownership.take_change(), Some(Change::Revoking(_))));
         ownership.finish_revoking(0);
         ownership.release(|_| true);

@@ -8,6 +8,7 @@ use crate::backoff::Backoff;
 use crate::connection::Answer;
 use crate::coordinator::coordinator_in;
 use crate::metadata_cache::NodeAddress;
+use broker_types::lean::LeanMap;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, MemberId, MonoTime, NodeId, TopicId, TopicName};
 use broker_wire::messages::convert::text;
@@ -17,7 +18,6 @@ use broker_wire::messages::groups::{
 use broker_wire::messages::{
     ApiKey, FindCoordinatorRequest, OffsetCommitRequest, OffsetFetchRequest, Request, Response,
 };
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -87,7 +87,7 @@ pub(super) struct Requests {
     /// Counts the coordinators that were found.
     found: u64,
     /// The coordinator of each request without a response.
-    in_flight: BTreeMap<u64, u64>,
+    in_flight: LeanMap<u64, u64>,
     next_token: u64,
     failures: u32,
     backoff: Backoff,
@@ -110,7 +110,7 @@ impl Requests {
         Requests {
             coordinator: Coordinator::Unknown { retry_at: MonoTime(0) },
             found: 0,
-            in_flight: BTreeMap::new(),
+            in_flight: LeanMap::new(),
             next_token: 0,
             failures: 0,
             backoff,
@@ -319,7 +319,7 @@ pub(crate) fn commit_topics(offsets: &[CommittedPartition], version: i16) -> Vec
 }
 
 fn by_topic<T>(partitions: impl Iterator<Item = (TopicRef, T)>) -> impl Iterator<Item = (TopicRef, Vec<T>)> {
-    let mut topics: BTreeMap<TopicRef, Vec<T>> = BTreeMap::new();
+    let mut topics: LeanMap<TopicRef, Vec<T>> = LeanMap::new();
     for (topic, partition) in partitions {
         topics.entry(topic).or_default().push(partition);
     }

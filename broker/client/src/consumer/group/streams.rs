@@ -3,10 +3,10 @@
 use super::GroupConfig;
 use super::machine::{Context, Topic};
 use broker_types::TopicName;
+use broker_types::lean::LeanMap;
 use broker_wire::Request;
 use broker_wire::messages::groups::{ConsumerGroupHeartbeatRequest, Nullable, TopicPartitions};
 use broker_wire::messages::streams::*;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(super) fn heartbeat(config: &GroupConfig, plain: ConsumerGroupHeartbeatRequest, owned: Tasks) -> Request {
@@ -45,7 +45,7 @@ pub(super) fn heartbeat(config: &GroupConfig, plain: ConsumerGroupHeartbeatReque
 
 /// The active tasks that the member works on.
 pub(super) fn held(context: &Context<'_>) -> Vec<TaskIds> {
-    let mut tasks: BTreeMap<Arc<str>, Vec<i32>> = BTreeMap::new();
+    let mut tasks: LeanMap<Arc<str>, Vec<i32>> = LeanMap::new();
     for owned in context.ownership.held() {
         tasks.entry(owned.partition.topic.as_str().into()).or_default().push(owned.partition.partition);
     }

@@ -11,11 +11,11 @@ use crate::connection::{Inbox, Lane};
 use crate::error::ClientError;
 use crate::metadata_cache::{MetadataCache, NodeAddress};
 use crate::signal::{Alarm, lock};
+use broker_types::lean::LeanMap;
 use broker_types::{GroupId, MonoTime, NodeId, TopicId, TopicName};
 use broker_wire::messages::convert::to_uuid;
 use broker_wire::messages::metadata_request::MetadataRequestTopic;
 use broker_wire::messages::{ApiKey, MetadataRequest, Request, Response};
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -33,7 +33,7 @@ pub(super) struct Shared {
     pub(super) group: GroupId,
     pub(super) machine: Mutex<Machine>,
     /// By the number of the commit or lookup.
-    pub(super) waiters: Mutex<BTreeMap<u64, Waiter>>,
+    pub(super) waiters: Mutex<LeanMap<u64, Waiter>>,
     /// For heartbeats and commits. Its inbox wakes the task.
     pub(super) lane: Lane,
     /// For JoinGroup and SyncGroup. A parked request blocks its connection.

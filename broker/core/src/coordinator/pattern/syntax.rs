@@ -4,8 +4,8 @@
 //! `\w` and `a*+` other meanings.
 
 use super::Alphabet;
+use broker_types::lean::LeanSet;
 use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, Hir, HirKind, Look, Repetition};
-use std::collections::BTreeSet;
 
 /// The longest string that fits into the key of a record.
 const MAX_BYTES: usize = i16::MAX as usize;
@@ -27,7 +27,7 @@ pub(super) fn parse(regex: &str, alphabet: Alphabet) -> Parsed<(Hir, usize)> {
     if regex.len() > MAX_BYTES {
         return Err("longer than 32767 bytes");
     }
-    let mut parser = Parser { rest: regex, alphabet, flags: Flags::default(), names: BTreeSet::new(), work: 0 };
+    let mut parser = Parser { rest: regex, alphabet, flags: Flags::default(), names: LeanSet::new(), work: 0 };
     let tree = parser.alternatives(0)?;
     if parser.rest.is_empty() { Ok((tree, parser.work)) } else { Err("unexpected )") }
 }
@@ -44,7 +44,7 @@ struct Parser<'a> {
     alphabet: Alphabet,
     flags: Flags,
     /// The names of groups.
-    names: BTreeSet<&'a str>,
+    names: LeanSet<&'a str>,
     work: usize,
 }
 

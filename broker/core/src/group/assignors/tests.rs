@@ -1,6 +1,7 @@
 //! The assignors, compared with the properties that they promise.
 
 use super::*;
+use broker_types::lean::LeanMap;
 use proptest::prelude::*;
 
 fn member(id: usize) -> MemberId {
@@ -17,21 +18,21 @@ fn input(members: &[&[usize]], topics: &[i32]) -> Subscriptions {
         let topics = Arc::new(topics.iter().map(|number| topic(*number)).collect());
         (member(id), Subscriber { topics, ..Subscriber::default() })
     });
-    let members: BTreeMap<_, _> = members.collect();
+    let members: LeanMap<_, _> = members.collect();
     let topics = topics.iter().enumerate().map(|(number, count)| (topic(number), *count));
     let is_used = |topic: &TopicId| members.values().any(|member| member.topics.contains(topic));
     Subscriptions { topics: topics.filter(|(topic, _)| is_used(topic)).collect(), members }
 }
 
 /// The same members, with this result as their previous target.
-fn after(mut input: Subscriptions, assigned: &BTreeMap<MemberId, Partitions>) -> Subscriptions {
+fn after(mut input: Subscriptions, assigned: &LeanMap<MemberId, Partitions>) -> Subscriptions {
     for (id, member) in &mut input.members {
         member.previous = assigned.get(id).cloned().unwrap_or_default();
     }
     input
 }
 
-fn numbers(assigned: &BTreeMap<MemberId, Partitions>, id: usize) -> Vec<i32> {
+fn numbers(assigned: &LeanMap<MemberId, Partitions>, id: usize) -> Vec<i32> {
     assigned[&member(id)].iter().map(|partition| partition.partition).collect()
 }
 
@@ -68,7 +69,7 @@ fn any_input() -> impl Strategy<Value = Subscriptions> {
 }
 
 /// Every partition has one owner, which subscribes to its topic.
-fn check_complete(input: &Subscriptions, assigned: &BTreeMap<MemberId, Partitions>) {
+fn check_complete(input: &Subscriptions, assigned: &LeanMap<MemberId, Partitions>) {
     assert!(assigned.keys().eq(input.members.keys()));
     let mut all: Vec<_> = assigned.values().flatten().copied().collect();
     all.sort_unstable();
@@ -79,7 +80,7 @@ fn check_complete(input: &Subscriptions, assigned: &BTreeMap<MemberId, Partition
 }
 
 /// No partition could move to a subscriber that has at least two fewer.
-fn check_balanced(input: &Subscriptions, assigned: &BTreeMap<MemberId, Partitions>) {
+fn check_balanced(input: &Subscriptions, assigned: &LeanMap<MemberId, Partitions>) {
     for (id, partitions) in assigned {
         for partition in partitions {
             let others = input.members.iter().filter(|(_, other)| other.topics.contains(&partition.topic));

@@ -1,13 +1,12 @@
 //! What a record of a classic group means for its members.
 
 use crate::metadata::MetadataImage;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_types::observation::{GroupChanged, MemberChanged, MemberGone};
 use broker_types::{GroupId, GroupState, LeaderEpoch, Observation, TopicIdPartition, TopicName};
 use broker_wire::consumer_protocol::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use broker_wire::records::groups::GroupMetadataValue;
 use bytes::Bytes;
-use std::collections::BTreeSet;
 
 /// The changes from `before` to `value`.
 pub(in crate::group) fn facts(
@@ -18,7 +17,7 @@ pub(in crate::group) fn facts(
     image: &MetadataImage,
 ) -> Vec<Observation> {
     let mut facts: Vec<Observation> = Vec::new();
-    let current: BTreeSet<_> = value.members.iter().map(|member| &member.member).lean_collect();
+    let current: LeanSet<_> = value.members.iter().map(|member| &member.member).collect();
     for former in before.iter().flat_map(|before| &before.members).filter(|former| !current.contains(&former.member)) {
         facts.push(MemberGone { group: group.clone(), member: former.member.clone() }.into());
     }
@@ -53,8 +52,8 @@ fn partitions(assignment: &Bytes, image: &MetadataImage) -> Box<[TopicIdPartitio
 }
 
 /// The topics that the members consume. `None` if a subscription cannot be read.
-pub(super) fn subscribed_topics(value: &GroupMetadataValue) -> Option<BTreeSet<TopicName>> {
-    let mut topics = BTreeSet::new();
+pub(super) fn subscribed_topics(value: &GroupMetadataValue) -> Option<LeanSet<TopicName>> {
+    let mut topics = LeanSet::new();
     for member in &value.members {
         topics.extend(ConsumerProtocolSubscription::decode(&member.subscription).ok()?.topics);
     }

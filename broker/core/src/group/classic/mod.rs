@@ -17,13 +17,12 @@ use super::refusal::{join_refused, sync_refused};
 use super::timers::Timer;
 use super::{Client, GroupConfig, Now, Output, RequestId};
 use crate::coordinator::Timers;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{ErrorCode, GroupId, MemberId, MonoTime, TopicName, WallTime};
 use broker_wire::Response;
 use broker_wire::messages::groups::{DescribedMember, JoinGroupMember, JoinGroupProtocol, SyncGroupResponse};
 use broker_wire::records::groups::{GroupMetadataValue, MemberMetadata};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -134,9 +133,9 @@ pub(super) struct ClassicGroup {
     pub(super) protocol: Option<Arc<str>>,
     /// The member that assigns the partitions.
     pub(super) leader: Option<MemberId>,
-    pub(super) members: BTreeMap<MemberId, Member>,
+    pub(super) members: LeanMap<MemberId, Member>,
     /// Ids that clients were given and must join with (KIP-394).
-    reserved: BTreeSet<MemberId>,
+    reserved: LeanSet<MemberId>,
     /// When the phase began.
     since: WallTime,
 }
@@ -149,8 +148,8 @@ impl ClassicGroup {
             protocol_type: None,
             protocol: None,
             leader: None,
-            members: BTreeMap::new(),
-            reserved: BTreeSet::new(),
+            members: LeanMap::new(),
+            reserved: LeanSet::new(),
             since: now.wall,
         }
     }
@@ -180,8 +179,8 @@ impl ClassicGroup {
             protocol_type,
             protocol: value.protocol.clone(),
             leader: value.leader.clone(),
-            members: members.lean_collect(),
-            reserved: BTreeSet::new(),
+            members: members.collect(),
+            reserved: LeanSet::new(),
             since: value.current_state_timestamp.unwrap_or(now.wall),
         }
     }
@@ -283,7 +282,7 @@ impl ClassicGroup {
     }
 
     /// The topics that the members consume. `None` if they are unknown, so that any topic may be among them.
-    pub(super) fn subscribed_topics(&self) -> Option<BTreeSet<TopicName>> {
+    pub(super) fn subscribed_topics(&self) -> Option<LeanSet<TopicName>> {
         facts::subscribed_topics(&self.to_value())
     }
 

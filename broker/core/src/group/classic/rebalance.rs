@@ -3,13 +3,12 @@
 use super::{ClassicGroup, Member, NEW_MEMBER_TIMEOUT, Phase, Step, join_refused, sync_refused};
 use crate::group::RequestId;
 use crate::group::timers::Timer;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, MemberId};
 use broker_wire::Response;
 use broker_wire::messages::groups::{JoinGroupProtocol, JoinGroupResponse, ProtocolName};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -225,15 +224,15 @@ impl ClassicGroup {
         self.members.values().all(|member| member.protocols.iter().any(|known| &*known.name == protocol))
     }
 
-    fn shared_protocols(&self) -> BTreeSet<&str> {
+    fn shared_protocols(&self) -> LeanSet<&str> {
         let mut members = self.members.values().map(|member| member.protocols.iter().map(|known| &*known.name));
-        let first: BTreeSet<_> = members.next().into_iter().flatten().lean_collect();
-        members.fold(first, |shared, names| names.filter(|name| shared.contains(name)).lean_collect())
+        let first: LeanSet<_> = members.next().into_iter().flatten().collect();
+        members.fold(first, |shared, names| names.filter(|name| shared.contains(name)).collect())
     }
 
     /// Each member votes for the first of its protocols that all members support.
     pub(in crate::group) fn choose_protocol(&self) -> Option<Arc<str>> {
-        let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut votes: LeanMap<&str, usize> = LeanMap::new();
         let shared = self.shared_protocols();
         for member in self.members.values() {
             if let Some(first) = member.protocols.iter().find(|protocol| shared.contains(&*protocol.name)) {
@@ -260,14 +259,14 @@ impl ClassicGroup {
     }
 
     /// The leader's assignments, which take effect when they are committed.
-    pub(super) fn assign(&mut self, mut assignments: BTreeMap<MemberId, Bytes>, step: &mut Step<'_>) {
+    pub(super) fn assign(&mut self, mut assignments: LeanMap<MemberId, Bytes>, step: &mut Step<'_>) {
         for (id, member) in &mut self.members {
             member.assignment = assignments.remove(id).unwrap_or_default();
         }
         step.record = Some(self.to_value());
     }
 
-    pub(super) fn has_assignments(&self, assignments: &BTreeMap<MemberId, Bytes>) -> bool {
+    pub(super) fn has_assignments(&self, assignments: &LeanMap<MemberId, Bytes>) -> bool {
         self.members.iter().all(|(id, member)| member.assignment == assignments.get(id).cloned().unwrap_or_default())
     }
 

@@ -4,7 +4,6 @@ use super::{ClassicGroup, Member, Phase, join_refused, sync_refused};
 use crate::coordinator::Call;
 use crate::group::timers::Timer;
 use crate::group::{Assignment, Client, GroupCoordinator, Now, Output, RequestId, only_member};
-use broker_types::lean::LeanCollect;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, MemberId};
 use broker_wire::messages::groups::*;
@@ -201,8 +200,7 @@ impl GroupCoordinator {
             if group.leader.as_ref() != Some(&body.member) {
                 return;
             }
-            let assignments =
-                body.assignments.iter().map(|one| (one.member.clone(), one.assignment.clone())).lean_collect();
+            let assignments = body.assignments.iter().map(|one| (one.member.clone(), one.assignment.clone())).collect();
             if is_repeated && !group.has_assignments(&assignments) {
                 // Its first ones are written, but not committed. If members got these, the next coordinator could give others the
                 // first ones, in the same generation.

@@ -11,12 +11,12 @@ use crate::group::state::consumer_group::Consumers;
 use crate::group::timers::Timer;
 use crate::group::{Client, GroupCoordinator, Now, Output};
 use crate::metadata::MetadataImage;
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, GroupId, GroupState, MemberId};
 use broker_wire::consumer_protocol::ConsumerProtocolSubscription;
 use broker_wire::messages::groups::*;
 use broker_wire::records::groups::{ClassicMemberMetadata, ClassicProtocol, MemberState};
 use broker_wire::{Request, Response};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl GroupCoordinator {
@@ -158,7 +158,7 @@ impl GroupCoordinator {
         out: &mut Vec<Output>,
     ) -> Vec<LeaveGroupResult> {
         let group = self.mixed_group(&body.group).cloned().unwrap_or_default();
-        let mut gone = BTreeSet::new();
+        let mut gone = LeanSet::new();
         let results = body.members.0.iter().map(|leaving| {
             let instance = leaving.group_instance.as_deref();
             let found = match instance {

@@ -8,7 +8,6 @@ use super::{Assignment, ConsumerGroup, MemberMetadata, Owned, Partitions, by_top
 use crate::group::classic::ClassicGroup;
 use crate::group::{GroupCoordinator, Now, Output};
 use crate::metadata::MetadataImage;
-use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, GroupId, MemberId, TopicIdPartition, TopicName, WallTime};
 use broker_wire::consumer_protocol::{
     ConsumerProtocolAssignment, ConsumerProtocolPartitions, ConsumerProtocolSubscription,
@@ -52,7 +51,7 @@ impl GroupCoordinator {
         // The first KIP-848 member gets a target without delay.
         draft.set_assignment_epoch(epoch, WallTime(0));
         for (id, _, assigned) in members {
-            let assigned: Owned = assigned.into_iter().map(|partition| (partition, epoch)).lean_collect();
+            let assigned: Owned = assigned.into_iter().map(|partition| (partition, epoch)).collect();
             draft.set_current(&id, &Assignment { epoch, previous_epoch: epoch, assigned, ..Assignment::default() });
         }
         Ok(())
@@ -143,7 +142,7 @@ pub(super) fn partitions_by_name(topics: &[ConsumerProtocolPartitions], image: &
     let known = topics.iter().filter_map(|one| Some((*image.topic_ids().get(&one.topic)?, &one.partitions)));
     known
         .flat_map(|(topic, all)| all.iter().map(move |partition| TopicIdPartition { topic, partition: *partition }))
-        .lean_collect()
+        .collect()
 }
 
 /// An assignment as classic members read it, in the version of their subscription.

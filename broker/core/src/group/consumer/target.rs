@@ -6,10 +6,9 @@ use crate::group::assignors::{Assignor, Subscriber, Subscriptions};
 pub(super) use crate::group::roster::is_within;
 use crate::group::{GroupCoordinator, Now};
 use crate::metadata::{MetadataImage, TopicImage};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{MemberId, NodeId, TopicName};
 use imbl::ordmap::DiffItem;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl GroupCoordinator {
@@ -55,28 +54,28 @@ impl ConsumerGroup {
         let (Some(member), Some(target)) = (self.members.get(id), self.targets.get(id)) else {
             return Partitions::new();
         };
-        let topics: BTreeSet<_> = self.topics_of(member).filter_map(|name| image.topic_ids().get(name)).lean_collect();
-        target.iter().filter(|partition| topics.contains(&partition.topic)).copied().lean_collect()
+        let topics: LeanSet<_> = self.topics_of(member).filter_map(|name| image.topic_ids().get(name)).collect();
+        target.iter().filter(|partition| topics.contains(&partition.topic)).copied().collect()
     }
 }
 
 fn subscriptions(group: &ConsumerGroup, image: &MetadataImage) -> Subscriptions {
-    let mut known = BTreeMap::<(&[TopicName], Option<&str>), Arc<BTreeSet<_>>>::new();
+    let mut known = LeanMap::<(&[TopicName], Option<&str>), Arc<LeanSet<_>>>::new();
     let members = group.members.iter().map(|(id, member)| {
         // Most members subscribe to the same topics.
         let topics =
             known.entry((&member.subscribed_topics, member.subscribed_regex.as_deref())).or_insert_with(|| {
-                Arc::new(group.topics_of(member).filter_map(|name| image.topic_ids().get(name)).copied().lean_collect())
+                Arc::new(group.topics_of(member).filter_map(|name| image.topic_ids().get(name)).copied().collect())
             });
         let previous = group.targets.get(id).map(|target| Partitions::clone(target)).unwrap_or_default();
         (id.clone(), Subscriber { instance: member.instance.clone(), topics: topics.clone(), previous })
     });
-    let members: BTreeMap<MemberId, Subscriber> = members.lean_collect();
+    let members: LeanMap<MemberId, Subscriber> = members.collect();
     let topics = known.values().flat_map(|topics| topics.iter()).filter_map(|id| {
         let count = image.topic(*id)?.partitions.len();
         Some((*id, i32::try_from(count).ok()?))
     });
-    Subscriptions { topics: topics.lean_collect(), members }
+    Subscriptions { topics: topics.collect(), members }
 }
 
 pub(super) fn metadata_hash(group: &ConsumerGroup, image: &MetadataImage) -> i64 {
@@ -85,7 +84,7 @@ pub(super) fn metadata_hash(group: &ConsumerGroup, image: &MetadataImage) -> i64
 
 /// A hash of topics: their ids, names, partitions and racks. It is written to the log, so it must be the same
 /// in every version of this program (FNV-1a).
-pub(in crate::group) fn topics_hash(topics: &BTreeSet<TopicName>, image: &MetadataImage) -> i64 {
+pub(in crate::group) fn topics_hash(topics: &LeanSet<TopicName>, image: &MetadataImage) -> i64 {
     let mut topics = topics.iter().filter_map(|name| image.topic_by_name(name)).peekable();
     if topics.peek().is_none() {
         return 0;
@@ -102,7 +101,7 @@ pub(in crate::group) fn topics_hash(topics: &BTreeSet<TopicName>, image: &Metada
         add(name.as_str().as_bytes());
         add(&(partitions.len() as u32).to_be_bytes());
         for partition in partitions.values() {
-            let racks: BTreeSet<_> = partition.replicas.iter().filter_map(|broker| rack(image, *broker)).lean_collect();
+            let racks: LeanSet<_> = partition.replicas.iter().filter_map(|broker| rack(image, *broker)).collect();
             racks.into_iter().for_each(|rack| add(rack.as_bytes()));
             add(&[]);
         }

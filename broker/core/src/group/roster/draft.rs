@@ -1,11 +1,11 @@
 //! The changes of a group that one request makes, before they are written.
 
 use super::{Assignment, Change, Protocol, Roster};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{GroupId, MemberId, WallTime};
 use broker_wire::records::groups::{
     ConsumerGroupMetadataValue, ConsumerGroupTargetAssignmentMetadataValue, GroupRecord,
 };
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A group with all changes so far, and the records that make them. If the request fails, the draft is dropped.
@@ -68,7 +68,7 @@ impl<P: Protocol> Draft<P> {
         self.change(Change::AssignmentEpoch(Some(value)));
     }
 
-    pub(in crate::group) fn set_target(&mut self, id: &MemberId, items: &BTreeSet<P::Item>) {
+    pub(in crate::group) fn set_target(&mut self, id: &MemberId, items: &LeanSet<P::Item>) {
         self.change(Change::Target(id.clone(), Some(items)));
     }
 
@@ -77,7 +77,7 @@ impl<P: Protocol> Draft<P> {
     }
 
     /// Sets the target assignment of the group epoch.
-    pub(in crate::group) fn assign(&mut self, now: WallTime, targets: BTreeMap<MemberId, BTreeSet<P::Item>>) {
+    pub(in crate::group) fn assign(&mut self, now: WallTime, targets: LeanMap<MemberId, LeanSet<P::Item>>) {
         for (id, items) in targets {
             if self.group.targets.get(&id).is_none_or(|former| **former != items) {
                 self.set_target(&id, &items);
@@ -93,8 +93,8 @@ impl<P: Protocol> Draft<P> {
     pub(in crate::group) fn move_towards(
         &mut self,
         id: &MemberId,
-        wanted: &BTreeSet<P::Item>,
-        owned: Option<&BTreeSet<P::Item>>,
+        wanted: &LeanSet<P::Item>,
+        owned: Option<&LeanSet<P::Item>>,
     ) {
         let next = self.group.reconcile(id, wanted, owned);
         if self.group.current.get(id).is_none_or(|current| **current != next) {

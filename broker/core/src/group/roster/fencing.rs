@@ -1,8 +1,8 @@
 //! Which requests of a member are accepted: heartbeats, offset commits and offset fetches.
 
 use super::{Protocol, Roster};
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, MemberId};
-use std::collections::BTreeSet;
 
 /// OffsetCommit has a field for the member epoch from this version.
 const COMMIT_WITH_EPOCH: i16 = 9;
@@ -14,7 +14,7 @@ impl<P: Protocol> Roster<P> {
         &self,
         id: &MemberId,
         epoch: i32,
-        owned: Option<&BTreeSet<P::Item>>,
+        owned: Option<&LeanSet<P::Item>>,
     ) -> Result<(), ErrorCode> {
         let current = self.current.get(id).cloned().unwrap_or_default();
         let is_former = epoch < current.epoch && epoch == current.previous_epoch;

@@ -4,10 +4,9 @@
 //! therefore be from different moments, or be missing.
 
 use super::{Draft, Protocol, Roster};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanSet, LeanSort};
 use broker_types::{GroupId, MemberId, WallTime};
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl<P: Protocol> Roster<P> {
@@ -32,7 +31,7 @@ impl<P: Protocol> Roster<P> {
     fn displaced(&self) -> Vec<&MemberId> {
         let mut members: Vec<_> = self.current.keys().collect();
         members.lean_sort_by_key(|id| Reverse(self.member_epoch(id)));
-        let mut taken = BTreeSet::new();
+        let mut taken = LeanSet::new();
         members.retain(|id| {
             let collides = self.claims_of(id).any(|claim| taken.contains(&claim));
             if !collides {

@@ -10,14 +10,13 @@ mod mend;
 mod reconcile;
 
 use crate::metadata::MetadataImage;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{GroupId, GroupState, MemberId, TopicIdPartition};
 use broker_wire::records::groups::{
     ConsumerGroupMetadataValue, ConsumerGroupTargetAssignmentMetadataValue, GroupRecord, MemberState,
 };
 pub(in crate::group) use draft::{Draft, is_within};
 use imbl::OrdMap;
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,7 +62,7 @@ pub(in crate::group) enum Change<'a, P: Protocol> {
     Epoch(Option<ConsumerGroupMetadataValue>),
     Member(MemberId, Option<P::Member>),
     AssignmentEpoch(Option<ConsumerGroupTargetAssignmentMetadataValue>),
-    Target(MemberId, Option<&'a BTreeSet<P::Item>>),
+    Target(MemberId, Option<&'a LeanSet<P::Item>>),
     Current(MemberId, Option<&'a Assignment<P::Item>>),
 }
 
@@ -75,7 +74,7 @@ pub(in crate::group) struct Roster<P: Protocol> {
     /// What each member owns now.
     pub(in crate::group) current: OrdMap<MemberId, Arc<Assignment<P::Item>>>,
     pub(in crate::group) target: Option<ConsumerGroupTargetAssignmentMetadataValue>,
-    pub(in crate::group) targets: OrdMap<MemberId, Arc<BTreeSet<P::Item>>>,
+    pub(in crate::group) targets: OrdMap<MemberId, Arc<LeanSet<P::Item>>>,
     /// The number of stable members, by their epoch.
     stable: OrdMap<i32, isize>,
     pub(in crate::group) own: P,
@@ -89,7 +88,7 @@ impl<P: Protocol> Default for Roster<P> {
 }
 
 /// Items of a member, each with the member epoch in which it was assigned (KIP-1251).
-pub(in crate::group) type Owned<T = TopicIdPartition> = BTreeMap<T, i32>;
+pub(in crate::group) type Owned<T = TopicIdPartition> = LeanMap<T, i32>;
 
 /// The partitions or tasks of one member.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -166,8 +165,8 @@ impl<P: Protocol> Roster<P> {
     }
 
     /// The partitions that a member may consume and need not revoke.
-    pub(in crate::group) fn assigned(&self, id: &MemberId) -> BTreeSet<P::Item> {
-        self.current.get(id).map(|current| current.assigned.keys().cloned().lean_collect()).unwrap_or_default()
+    pub(in crate::group) fn assigned(&self, id: &MemberId) -> LeanSet<P::Item> {
+        self.current.get(id).map(|current| current.assigned.keys().cloned().collect()).unwrap_or_default()
     }
 
     pub(in crate::group) fn set_current(&mut self, id: &MemberId, value: Option<Assignment<P::Item>>) {
@@ -189,7 +188,7 @@ impl<P: Protocol> Roster<P> {
         count(&mut stable, self.current.values().filter_map(|current| current.stable_epoch()), 1);
         assert_eq!(self.stable, stable, "group {name}");
         P::check_totals(self);
-        let mut owners = BTreeMap::new();
+        let mut owners = LeanMap::new();
         for (id, current) in &self.current {
             assert!(self.members.contains_key(id), "group {name}: {id} has partitions, but is not a member");
             let reached = current.epoch;

@@ -3,17 +3,16 @@
 
 use super::{Assignment, Owned, Protocol, Roster};
 use broker_types::MemberId;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::planted::{Bug, planted};
 use broker_wire::records::groups::MemberState;
-use std::collections::{BTreeMap, BTreeSet};
 
 impl<P: Protocol> Roster<P> {
     /// Removes the items for which other members must first give something up.
-    pub(in crate::group) fn retain_free(&self, id: &MemberId, items: &mut BTreeSet<P::Item>) {
+    pub(in crate::group) fn retain_free(&self, id: &MemberId, items: &mut LeanSet<P::Item>) {
         let Some(member) = self.members.get(id) else { return };
         let claims = items.iter().flat_map(|item| P::claims(member, item).map(|claim| (claim, item.clone())));
-        let mut claims: BTreeMap<_, _> = claims.lean_collect();
+        let mut claims: LeanMap<_, _> = claims.collect();
         for (other, current) in self.current.iter().filter(|(other, _)| *other != id) {
             if claims.is_empty() {
                 return;
@@ -31,8 +30,8 @@ impl<P: Protocol> Roster<P> {
     pub(in crate::group) fn reconcile(
         &self,
         id: &MemberId,
-        wanted: &BTreeSet<P::Item>,
-        owned: Option<&BTreeSet<P::Item>>,
+        wanted: &LeanSet<P::Item>,
+        owned: Option<&LeanSet<P::Item>>,
     ) -> Assignment<P::Item> {
         let current = self.current.get(id).map(|current| (**current).clone()).unwrap_or_default();
         let holds_any = |partitions: &Owned<_>| {
@@ -47,8 +46,8 @@ impl<P: Protocol> Roster<P> {
             // The epoch stays, because the member may still commit offsets for these partitions.
             return Assignment { state: MemberState::UnrevokedPartitions, assigned, revoking: dropped, ..current };
         }
-        let missing: BTreeSet<_> =
-            wanted.iter().filter(|partition| !assigned.contains_key(partition)).cloned().lean_collect();
+        let missing: LeanSet<_> =
+            wanted.iter().filter(|partition| !assigned.contains_key(partition)).cloned().collect();
         let mut free = missing.clone();
         self.retain_free(id, &mut free);
         let epoch = self.assignment_epoch();

@@ -3,18 +3,17 @@
 use crate::group::assignors::Partitions;
 use crate::group::state::share_group::ShareGroup;
 use crate::metadata::MetadataImage;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{MemberId, TopicId, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) fn assign(group: &ShareGroup, image: &MetadataImage) -> BTreeMap<MemberId, Partitions> {
-    let mut subscribers: BTreeMap<TopicId, Vec<&MemberId>> = BTreeMap::new();
+pub(super) fn assign(group: &ShareGroup, image: &MetadataImage) -> LeanMap<MemberId, Partitions> {
+    let mut subscribers: LeanMap<TopicId, Vec<&MemberId>> = LeanMap::new();
     for (id, member) in &group.members {
         for topic in member.subscribed_topics.iter().filter_map(|name| image.topic_ids().get(name)) {
             subscribers.entry(*topic).or_default().push(id);
         }
     }
-    let mut targets: BTreeMap<_, _> = group.member_ids().map(|id| (id.clone(), Partitions::new())).lean_collect();
+    let mut targets: LeanMap<_, _> = group.member_ids().map(|id| (id.clone(), Partitions::new())).collect();
     for (topic, members) in subscribers {
         let of = |partition| TopicIdPartition { topic, partition };
         let previous = members.iter().map(|id| {
@@ -30,7 +29,7 @@ pub(super) fn assign(group: &ShareGroup, image: &MetadataImage) -> BTreeMap<Memb
 
 /// `members` has the previous partitions of each subscriber of one topic.
 fn spread(mut members: Vec<Vec<i32>>, partitions: impl Iterator<Item = i32>) -> Vec<Vec<i32>> {
-    let mut readers: BTreeMap<i32, usize> = partitions.map(|partition| (partition, 0)).lean_collect();
+    let mut readers: LeanMap<i32, usize> = partitions.map(|partition| (partition, 0)).collect();
     if readers.is_empty() {
         return vec![Vec::new(); members.len()];
     }
@@ -42,8 +41,8 @@ fn spread(mut members: Vec<Vec<i32>>, partitions: impl Iterator<Item = i32>) -> 
         };
         *own = own.iter().copied().filter(is_kept).take(per_member).collect();
     }
-    let mut by_readers: BTreeSet<_> = readers.iter().map(|(partition, count)| (*count, *partition)).lean_collect();
-    let mut by_load: BTreeSet<(usize, usize)> = members.iter().map(Vec::len).zip(0..).lean_collect();
+    let mut by_readers: LeanSet<_> = readers.iter().map(|(partition, count)| (*count, *partition)).collect();
+    let mut by_load: LeanSet<(usize, usize)> = members.iter().map(Vec::len).zip(0..).collect();
     while let (Some((count, partition)), Some((load, index))) = (by_readers.pop_first(), by_load.pop_first())
         && (count == 0 || load == 0)
     {

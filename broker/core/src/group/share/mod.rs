@@ -12,7 +12,7 @@ use super::state::consumer_group::by_topic;
 use super::state::share_group::Sharers;
 use super::{GroupCoordinator, Output};
 use crate::coordinator::Call;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::messages::groups::{ConsumerGroupAssignment, Nullable};
 use broker_wire::messages::share::*;
@@ -20,7 +20,6 @@ use broker_wire::records::share::ShareGroupMemberMetadataValue;
 use broker_wire::{Request, Response};
 pub(super) use states::Job;
 pub use states::{StateAnswer, StateRequest, Ticket};
-use std::collections::BTreeSet;
 
 impl GroupCoordinator {
     pub(super) fn share_heartbeat(
@@ -30,7 +29,7 @@ impl GroupCoordinator {
         out: &mut Vec<Output>,
     ) -> Result<ShareGroupHeartbeatResponse, Refusal> {
         check(body)?;
-        let (now, name, id, nothing) = (call.now, &body.group, &body.member, BTreeSet::new());
+        let (now, name, id, nothing) = (call.now, &body.group, &body.member, LeanSet::new());
         let mut draft = match body.member_epoch {
             0 if self.jobs.get(name).is_some_and(Job::needs_empty_group) => return states::busy(),
             0 => self.existing_or_new::<Sharers>(name, false)?,
@@ -53,7 +52,7 @@ impl GroupCoordinator {
         draft.admit(id, member.clone(), self.config.share_max_size)?;
         let (has_changed, mut missing) = (former_topics != Some(&member.subscribed_topics), Vec::new());
         if self.has_current_metadata.insert(name.clone()) || has_changed {
-            let hash = topics_hash(&draft.group.own.topics.keys().cloned().lean_collect(), &self.image);
+            let hash = topics_hash(&draft.group.own.topics.keys().cloned().collect(), &self.image);
             missing = self.without_state(&draft);
             if has_changed || hash != draft.hash() || !missing.is_empty() {
                 draft.next_epoch(hash);
@@ -66,7 +65,7 @@ impl GroupCoordinator {
             let is_subscribed =
                 |topic| self.image.topic(topic).is_some_and(|topic| member.subscribed_topics.contains(&topic.name));
             let target = draft.group.targets.get(id).into_iter().flat_map(|target| target.iter().copied());
-            let wanted = target.filter(|partition| is_subscribed(partition.topic)).lean_collect();
+            let wanted = target.filter(|partition| is_subscribed(partition.topic)).collect();
             draft.move_towards(id, &wanted, Some(&nothing));
         }
         let (assigned, member_epoch) = (draft.group.assigned(id), draft.group.member_epoch(id));

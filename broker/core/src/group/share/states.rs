@@ -11,13 +11,12 @@ use crate::group::state::share_group::{Phase, Sharers, states_record};
 use crate::group::timers::Timer;
 use crate::group::{GroupCoordinator, Now, Output, Task};
 use crate::metadata::MetadataImage;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, LeaderEpoch, Offset, TopicId, TopicIdPartition};
 use broker_wire::messages::share::*;
 use broker_wire::messages::share_state::*;
 use broker_wire::{Request, Response};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Identifies a [`StateRequest`], also among those of earlier coordinators.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -67,7 +66,7 @@ impl GroupCoordinator {
             .filter(|_| !self.jobs.contains_key(&draft.name))
             .filter_map(|name| self.image.topic_by_name(name))
         {
-            let known: BTreeSet<_> = own.initialized(topic.id).lean_collect();
+            let known: LeanSet<_> = own.initialized(topic.id).collect();
             for &partition in topic.partitions.keys().filter(|partition| !known.contains(partition)) {
                 // All records of a partition that was added later are new to the group (KAFKA-20742).
                 let is_added = !known.is_empty() && !planted(Bug::Q10);
@@ -88,7 +87,7 @@ impl GroupCoordinator {
         let (mut states, state_epoch) = (draft.group.own.states.clone(), draft.group.epoch());
         for (id, _) in &starts {
             let Some(topic) = self.image.topic(id.topic) else { continue };
-            let (_, partitions) = states.entry(topic.id).or_insert_with(|| (topic.name.clone(), BTreeMap::new()));
+            let (_, partitions) = states.entry(topic.id).or_insert_with(|| (topic.name.clone(), LeanMap::new()));
             partitions.entry(id.partition).or_insert(Phase::Initializing);
         }
         draft.push(states_record(&draft.name, &states));
@@ -179,7 +178,7 @@ impl GroupCoordinator {
         };
         draft.next_epoch(draft.hash());
         let mut states = draft.group.own.states.clone();
-        let (topics, response): (BTreeSet<TopicId>, _) = match &request {
+        let (topics, response): (LeanSet<TopicId>, _) = match &request {
             Request::AlterShareGroupOffsets(body) => {
                 let (starts, response) = self.new_starts(&draft.group.own, body);
                 return self.initialize(call.now, draft, starts, Some((call.clone(), request, response)), out);
@@ -192,9 +191,9 @@ impl GroupCoordinator {
                     ForgottenTopic { name: name.clone(), topic: known.unwrap_or_default(), error, error_message }
                 });
                 let body = DeleteShareGroupOffsetsResponse { topics: topics.collect(), ..Default::default() };
-                (body.topics.iter().map(|result| result.topic).lean_collect(), Response::DeleteShareGroupOffsets(body))
+                (body.topics.iter().map(|result| result.topic).collect(), Response::DeleteShareGroupOffsets(body))
             }
-            _ => (states.keys().copied().lean_collect(), refused(&request, ErrorCode::None)),
+            _ => (states.keys().copied().collect(), refused(&request, ErrorCode::None)),
         };
         let mut doomed = Vec::new();
         for topic in topics.into_iter().filter_map(|id| self.image.topic(id)) {
@@ -225,7 +224,7 @@ impl GroupCoordinator {
     }
 
     fn new_starts(&self, own: &Sharers, body: &AlterShareGroupOffsetsRequest) -> (Starts, Response) {
-        let mut starts = BTreeMap::new();
+        let mut starts = LeanMap::new();
         let topics = body.topics.iter().map(|NewStarts { name, partitions }| {
             let known = self.image.topic_by_name(name);
             let topic = known.map(|known| known.id).unwrap_or_default();

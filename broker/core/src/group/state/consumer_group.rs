@@ -6,7 +6,7 @@ use crate::group::assignors::Partitions;
 pub(in crate::group) use crate::group::roster::{Assignment, Owned};
 use crate::group::roster::{Change, Protocol, Roster, set};
 use crate::metadata::MetadataImage;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{GroupId, MemberId, TopicId, TopicIdPartition, TopicName};
 use broker_wire::messages::groups::TopicPartitions;
 use broker_wire::records::groups::ConsumerGroupTargetAssignmentMemberValue;
@@ -16,7 +16,6 @@ use broker_wire::records::groups::{
 };
 use counts::Counts;
 use imbl::OrdMap;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -168,7 +167,7 @@ impl Assignment {
 pub(in crate::group) fn by_topic<'a>(
     partitions: impl IntoIterator<Item = &'a TopicIdPartition>,
 ) -> Vec<TopicPartitions> {
-    let mut topics: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
+    let mut topics: LeanMap<TopicId, Vec<i32>> = LeanMap::new();
     for TopicIdPartition { topic, partition } in partitions {
         topics.entry(*topic).or_default().push(*partition);
     }
@@ -180,7 +179,7 @@ pub(in crate::group) fn partitions_of(topics: &[TopicPartitions]) -> Partitions 
         let topic = one.topic;
         one.partitions.clone().into_iter().map(move |partition| TopicIdPartition { topic, partition })
     };
-    topics.iter().flat_map(of_topic).lean_collect()
+    topics.iter().flat_map(of_topic).collect()
 }
 
 impl ConsumerGroup {
@@ -205,8 +204,8 @@ impl ConsumerGroup {
     }
 
     /// The topics that any member consumes.
-    pub(in crate::group) fn subscribed_topics(&self) -> BTreeSet<TopicName> {
+    pub(in crate::group) fn subscribed_topics(&self) -> LeanSet<TopicName> {
         let resolved = self.used_regexes().filter_map(|regex| self.own.regexes.get(regex));
-        self.own.counts.topics.keys().chain(resolved.flat_map(|resolved| &resolved.topics)).cloned().lean_collect()
+        self.own.counts.topics.keys().chain(resolved.flat_map(|resolved| &resolved.topics)).cloned().collect()
     }
 }

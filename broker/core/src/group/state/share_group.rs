@@ -3,12 +3,11 @@
 use super::consumer_group::{by_topic, partitions_of, target_value};
 use crate::group::roster::{Assignment, Change, Protocol, Roster, count, set};
 use crate::metadata::MetadataImage;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_types::{GroupId, TopicId, TopicIdPartition, TopicName};
 use broker_wire::records::groups::{ConsumerGroupMetadataValue, GroupRecord};
 use broker_wire::records::share::*;
 use imbl::OrdMap;
-use std::collections::BTreeMap;
 
 pub(in crate::group) type ShareGroup = Roster<Sharers>;
 
@@ -22,7 +21,7 @@ pub(in crate::group) enum Phase {
 }
 
 /// Topics with a state in `__share_group_state`. A topic without partitions is being deleted there.
-pub(in crate::group) type States = OrdMap<TopicId, (TopicName, BTreeMap<i32, Phase>)>;
+pub(in crate::group) type States = OrdMap<TopicId, (TopicName, LeanMap<i32, Phase>)>;
 
 /// What only share groups have.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -55,10 +54,10 @@ pub(in crate::group) fn states_record(group: &GroupId, states: &States) -> Group
 
 fn states_of(value: &ShareGroupStatePartitionMetadataValue) -> States {
     let mut states: States =
-        value.deleting.iter().map(|gone| (gone.topic, (gone.name.clone(), BTreeMap::new()))).collect();
+        value.deleting.iter().map(|gone| (gone.topic, (gone.name.clone(), LeanMap::new()))).collect();
     for (topics, phase) in [(&value.initializing, Phase::Initializing), (&value.initialized, Phase::Initialized)] {
         for NamedPartitions { topic, name, partitions } in topics {
-            let (_, known) = states.entry(*topic).or_insert_with(|| (name.clone(), BTreeMap::new()));
+            let (_, known) = states.entry(*topic).or_insert_with(|| (name.clone(), LeanMap::new()));
             known.extend(partitions.iter().map(|partition| (*partition, phase)));
         }
     }
@@ -124,7 +123,7 @@ impl Protocol for Sharers {
                 let current = value.as_ref().map(|value| Assignment {
                     epoch: value.member_epoch,
                     previous_epoch: value.previous_member_epoch,
-                    assigned: partitions_of(&value.assigned).into_iter().map(|partition| (partition, 0)).lean_collect(),
+                    assigned: partitions_of(&value.assigned).into_iter().map(|partition| (partition, 0)).collect(),
                     ..Assignment::default()
                 });
                 group.set_current(member, current);

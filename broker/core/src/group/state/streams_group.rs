@@ -2,11 +2,10 @@
 
 use crate::group::roster::{Assignment, Change, Owned, Protocol, Roster, set};
 use crate::metadata::MetadataImage;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_types::{GroupId, TopicIdPartition};
 use broker_wire::records::groups::{ConsumerGroupMetadataValue, GroupRecord, MemberState};
 use broker_wire::records::streams::*;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -64,7 +63,7 @@ impl Streams {
     }
 }
 
-pub(in crate::group) fn tasks_of(active: &[TaskIds], standby: &[TaskIds]) -> BTreeSet<Task> {
+pub(in crate::group) fn tasks_of(active: &[TaskIds], standby: &[TaskIds]) -> LeanSet<Task> {
     let lists = active.iter().map(|ids| (ids, false)).chain(standby.iter().map(|ids| (ids, true)));
     let tasks = lists.flat_map(|(ids, is_standby)| {
         ids.partitions.iter().map(move |&partition| Task {
@@ -73,11 +72,11 @@ pub(in crate::group) fn tasks_of(active: &[TaskIds], standby: &[TaskIds]) -> BTr
             is_standby,
         })
     });
-    tasks.lean_collect()
+    tasks.collect()
 }
 
 /// Tasks in the form that messages and records have.
-pub(in crate::group) fn listed(tasks: &BTreeSet<Task>) -> Tasks {
+pub(in crate::group) fn listed(tasks: &LeanSet<Task>) -> Tasks {
     let ids = |tasks: OwnedTasks| TaskIds { subtopology: tasks.subtopology, partitions: tasks.partitions };
     let [active, standby] =
         by_role(tasks.iter().map(|task| (task, &0))).map(|list| list.into_iter().map(ids).collect());

@@ -3,31 +3,30 @@
 use super::topology::Layout;
 use crate::group::state::streams_group::{StreamsGroup, Task};
 use broker_types::MemberId;
-use broker_types::lean::{LeanCollect, LeanSort};
-use std::collections::{BTreeMap, BTreeSet};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use std::sync::Arc;
 
 /// The members by their positions, and what they get.
 struct Loads<'a> {
     processes: Vec<&'a str>,
-    assigned: Vec<BTreeSet<Task>>,
-    by_load: BTreeSet<(usize, usize)>,
+    assigned: Vec<LeanSet<Task>>,
+    by_load: LeanSet<(usize, usize)>,
     /// The processes that have each task, in either role.
-    places: BTreeMap<(Arc<str>, i32), Vec<&'a str>>,
+    places: LeanMap<(Arc<str>, i32), Vec<&'a str>>,
     /// The owners in the previous target.
-    previous: BTreeMap<&'a Task, Vec<usize>>,
+    previous: LeanMap<&'a Task, Vec<usize>>,
 }
 
-pub(super) fn assign(group: &StreamsGroup, layout: &Layout) -> BTreeMap<MemberId, BTreeSet<Task>> {
+pub(super) fn assign(group: &StreamsGroup, layout: &Layout) -> LeanMap<MemberId, LeanSet<Task>> {
     let processes: Vec<&str> = group.members.values().map(|member| &*member.process).collect();
-    let standbys = group.own.standbys.min(BTreeSet::from_iter(&processes).len().saturating_sub(1));
-    let by_load = (0..group.size()).map(|member| (0, member)).lean_collect();
+    let standbys = group.own.standbys.min(LeanSet::from_iter(&processes).len().saturating_sub(1));
+    let by_load = (0..group.size()).map(|member| (0, member)).collect();
     let mut loads = Loads {
         processes,
-        assigned: vec![BTreeSet::new(); group.size()],
+        assigned: vec![LeanSet::new(); group.size()],
         by_load,
-        places: BTreeMap::new(),
-        previous: BTreeMap::new(),
+        places: LeanMap::new(),
+        previous: LeanMap::new(),
     };
     for (member, id) in group.member_ids().enumerate() {
         for task in group.targets.get(id).into_iter().flat_map(|target| target.iter()) {
@@ -44,13 +43,13 @@ pub(super) fn assign(group: &StreamsGroup, layout: &Layout) -> BTreeMap<MemberId
         }
         loads.distribute(tasks);
     }
-    group.member_ids().cloned().zip(loads.assigned).lean_collect()
+    group.member_ids().cloned().zip(loads.assigned).collect()
 }
 
 impl Loads<'_> {
     fn distribute(&mut self, mut tasks: Vec<Task>) {
         let (total, members) =
-            (tasks.len() + self.assigned.iter().map(BTreeSet::len).sum::<usize>(), self.assigned.len().max(1));
+            (tasks.len() + self.assigned.iter().map(LeanSet::len).sum::<usize>(), self.assigned.len().max(1));
         let (share, mut larger_shares) = (total / members, total % members);
         // A member that must give up tasks keeps some of each subtopology.
         tasks.lean_sort_by_key(|task| task.partition);

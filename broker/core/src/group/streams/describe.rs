@@ -5,11 +5,11 @@ use crate::group::GroupCoordinator;
 use crate::group::refusal::refused;
 use crate::group::state::streams_group::{Streams, StreamsGroup, listed};
 use crate::metadata::MetadataImage;
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, MemberId, TopicName};
 use broker_wire::messages::streams::*;
 use broker_wire::messages::transactions::TransactionPartitions;
 use broker_wire::{Request, Response};
-use std::collections::BTreeMap;
 
 impl GroupCoordinator {
     pub(in crate::group) fn describe_streams_groups(&self, request: &Request) -> Response {
@@ -66,7 +66,7 @@ fn member(group: &StreamsGroup, id: &MemberId) -> DescribedStreamsMember {
 
 /// The input partitions whose state can be queried at each endpoint. The members of one process have the same one.
 pub(super) fn endpoints(group: &StreamsGroup, image: &MetadataImage) -> Vec<EndpointPartitions> {
-    let mut all: BTreeMap<_, [BTreeMap<TopicName, Vec<i32>>; 2]> = BTreeMap::new();
+    let mut all: LeanMap<_, [LeanMap<TopicName, Vec<i32>>; 2]> = LeanMap::new();
     for (id, member) in &group.members {
         let Some(Endpoint { host, port }) = member.endpoint.0.clone() else { continue };
         let roles = all.entry((host, port)).or_default();

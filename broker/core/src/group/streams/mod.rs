@@ -13,7 +13,6 @@ use super::roster::Draft;
 use super::state::streams_group::{Streams, Task, listed, tasks_of};
 use super::{GroupCoordinator, Now, Output};
 use crate::coordinator::Call;
-use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, Mark, MemberId, MonoTime, Offset, WallTime};
 use broker_wire::messages::groups::Nullable;
 use broker_wire::messages::streams::*;
@@ -68,7 +67,7 @@ impl GroupCoordinator {
         let (has_changed, mut hash) = (draft.admit(id, member.clone(), self.config.streams_max_size)?, draft.hash());
         if !is_current {
             hash = topics_hash(
-                &topology.subtopologies.iter().flat_map(Subtopology::topics).cloned().lean_collect(),
+                &topology.subtopologies.iter().flat_map(Subtopology::topics).cloned().collect(),
                 &self.image,
             );
             live.layout = Layout::new(&topology, &self.image).into();

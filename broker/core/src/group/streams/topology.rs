@@ -2,9 +2,8 @@
 
 use crate::metadata::MetadataImage;
 use broker_types::TopicName;
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_wire::messages::streams::{InternalTopic, Status, Subtopology, Topology};
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 const MAX_SUBTOPOLOGIES: usize = 1000;
@@ -18,9 +17,9 @@ const MAX_TEXT_BYTES: usize = 512 << 10;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Layout {
     /// The number of partitions of each topic. Empty if they cannot be derived.
-    pub(super) sizes: BTreeMap<TopicName, i32>,
+    pub(super) sizes: LeanMap<TopicName, i32>,
     /// For each subtopology, the number of its tasks and whether they have state. Empty if there is a problem.
-    pub(super) tasks: BTreeMap<Arc<str>, (i32, bool)>,
+    pub(super) tasks: LeanMap<Arc<str>, (i32, bool)>,
     pub(super) problem: Option<Status>,
 }
 
@@ -67,7 +66,7 @@ pub(super) fn check(topology: &Topology) -> Result<(), String> {
     if let Some(name) = names().find(|name| name.is_internal() || !is_topic_name(name)) {
         return Err(format!("A topology cannot use a topic with the name `{name}`."));
     }
-    let (mut ids, mut inputs) = (BTreeSet::new(), BTreeSet::new());
+    let (mut ids, mut inputs) = (LeanSet::new(), LeanSet::new());
     for part in parts {
         let problem = match () {
             () if topology.epoch < 0 => "has a negative epoch",
@@ -87,7 +86,7 @@ pub(super) fn check(topology: &Topology) -> Result<(), String> {
         };
         return Err(format!("Subtopology `{}` {problem}.", part.id));
     }
-    let mut sizes = parts.iter().flat_map(|part| &part.sources).map(|name| (name.clone(), 1)).lean_collect();
+    let mut sizes = parts.iter().flat_map(|part| &part.sources).map(|name| (name.clone(), 1)).collect();
     derive_repartitions(parts, &mut sizes);
     match inputs.into_iter().find(|name| !sizes.contains_key(*name)) {
         Some(name) => Err(format!("No source topic leads to the repartition topic `{name}`.")),
@@ -99,19 +98,19 @@ fn is_topic_name(name: &TopicName) -> bool {
     crate::controller::check_name(name).is_ok()
 }
 
-fn task_count(part: &Subtopology, sizes: &BTreeMap<TopicName, i32>) -> Option<i32> {
+fn task_count(part: &Subtopology, sizes: &LeanMap<TopicName, i32>) -> Option<i32> {
     part.inputs().filter_map(|name| sizes.get(name)).copied().max()
 }
 
 /// A repartition topic without a size gets one partition for each task that writes to it.
-fn derive_repartitions(parts: &[Subtopology], sizes: &mut BTreeMap<TopicName, i32>) {
+fn derive_repartitions(parts: &[Subtopology], sizes: &mut LeanMap<TopicName, i32>) {
     let fixed = parts.iter().flat_map(|part| &part.repartition_sources).filter(|topic| topic.partitions > 0);
     sizes.extend(fixed.map(|topic| (topic.name.clone(), topic.partitions)));
-    let readers: BTreeMap<_, _> =
-        (0..).zip(parts).flat_map(|(index, part)| part.inputs().map(move |name| (name, index))).lean_collect();
+    let readers: LeanMap<_, _> =
+        (0..).zip(parts).flat_map(|(index, part)| part.inputs().map(move |name| (name, index))).collect();
     // The largest size reaches each topic first.
-    let mut next: BTreeSet<(i32, usize)> =
-        (0..).zip(parts).filter_map(|(index, part)| Some((task_count(part, sizes)?, index))).lean_collect();
+    let mut next: LeanSet<(i32, usize)> =
+        (0..).zip(parts).filter_map(|(index, part)| Some((task_count(part, sizes)?, index))).collect();
     while let Some((size, index)) = next.pop_last() {
         for sink in &parts[index].repartition_sinks {
             if !sizes.contains_key(sink) {
@@ -133,25 +132,21 @@ fn wrongly_partitioned<T>(detail: &str) -> Result<T, Status> {
 fn sizes(
     parts: &[Subtopology],
     existing: &dyn Fn(&TopicName) -> Option<i32>,
-) -> Result<BTreeMap<TopicName, i32>, Status> {
+) -> Result<LeanMap<TopicName, i32>, Status> {
     let sources = || parts.iter().flat_map(|part| &part.sources);
     let missing = listed(sources().filter(|name| existing(name).is_none()));
     if !missing.is_empty() {
         return Err(Status::new(Status::MISSING_SOURCE_TOPICS, &format!("Source topics are missing: {missing}.")));
     }
-    let mut sizes = sources().filter_map(|name| Some((name.clone(), existing(name)?))).lean_collect();
+    let mut sizes = sources().filter_map(|name| Some((name.clone(), existing(name)?))).collect();
     derive_repartitions(parts, &mut sizes);
     for part in parts {
-        let flexible: BTreeSet<_> = part
-            .repartition_sources
-            .iter()
-            .filter(|topic| topic.partitions == 0)
-            .map(|topic| &topic.name)
-            .lean_collect();
+        let flexible: LeanSet<_> =
+            part.repartition_sources.iter().filter(|topic| topic.partitions == 0).map(|topic| &topic.name).collect();
         for group in copartitioned(part) {
             let names = || group.iter().flatten().copied();
-            let given: BTreeSet<_> =
-                names().filter(|name| !flexible.contains(name)).filter_map(|name| sizes.get(name)).lean_collect();
+            let given: LeanSet<_> =
+                names().filter(|name| !flexible.contains(name)).filter_map(|name| sizes.get(name)).collect();
             if given.len() > 1 {
                 return wrongly_partitioned(&format!(
                     "These topics need the same number of partitions: {}.",
@@ -198,7 +193,7 @@ impl Layout {
         let ready = parts.iter().filter(|_| problem.is_none());
         let tasks = ready
             .map(|part| (part.id.clone(), (task_count(part, &sizes).unwrap_or(0), !part.changelogs.is_empty())))
-            .lean_collect();
+            .collect();
         Layout { sizes, tasks, problem }
     }
 }

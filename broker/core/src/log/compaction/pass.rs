@@ -3,10 +3,9 @@
 use super::Dirty;
 use super::offset_map::{MapLimits, OffsetMap};
 use crate::log::ProducerState;
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, LeaderEpoch, Offset, ProducerEpoch, ProducerId, WallTime};
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// What the cleaner needs to know of a record.
@@ -60,11 +59,11 @@ pub struct Pass {
     delete_retention_ms: i64,
     /// All replicas are in sync, so none can miss a tombstone or a marker that goes now.
     may_forget: bool,
-    producers: BTreeMap<ProducerId, Producer>,
+    producers: LeanMap<ProducerId, Producer>,
     /// By producer and marker.
-    aborted: BTreeMap<(ProducerId, Offset), AbortedTransaction>,
+    aborted: LeanMap<(ProducerId, Offset), AbortedTransaction>,
     /// The producers of which this pass has seen a transactional batch, but no marker after it.
-    open: BTreeSet<ProducerId>,
+    open: LeanSet<ProducerId>,
     /// The leader epoch of the last batch.
     epoch: Option<LeaderEpoch>,
 }
@@ -96,9 +95,9 @@ impl Pass {
             now,
             delete_retention_ms,
             may_forget,
-            producers: producers.lean_collect(),
-            aborted: BTreeMap::new(),
-            open: BTreeSet::new(),
+            producers: producers.collect(),
+            aborted: LeanMap::new(),
+            open: LeanSet::new(),
             epoch: None,
         }
     }
@@ -118,7 +117,7 @@ impl Pass {
     /// Begins a segment. `aborted` are the transactions that have records or their marker in it.
     pub fn begin_segment(&mut self, aborted: &[AbortedTransaction]) {
         let is_known = |one: &&AbortedTransaction| one.first < self.dirty.end || !planted(Bug::X03);
-        self.aborted = aborted.iter().filter(is_known).map(|one| ((one.producer, one.marker), *one)).lean_collect();
+        self.aborted = aborted.iter().filter(is_known).map(|one| ((one.producer, one.marker), *one)).collect();
     }
 
     /// Begins a group. A transaction can span several, so what is open stays (KAFKA-8351).

@@ -3,11 +3,10 @@
 use super::{LogBatch, LogRead, Output, ShareLeader, TenureId, Timer};
 use crate::coordinator::RequestId;
 use crate::share::partition::Wanted;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::{ErrorCode, GroupId, MemberId, MonoTime, Offset, TopicIdPartition};
 use broker_wire::messages::share::{AcquiredRecords, OfTopic, ShareFetchRequest, ShareFetchResponse, SharedPartition};
 use rangemap::RangeSet;
-use std::collections::BTreeMap;
 
 /// The most bytes that a fetch gets of one partition, unless it waits for more or the first batch is larger.
 const MAX_READ_BYTES: usize = 1 << 20;
@@ -24,12 +23,12 @@ pub(super) struct Fetch {
     /// Those from which it has no records yet.
     pub(super) tenures: Vec<TenureId>,
     /// Those that had too few bytes: the high watermark at that time, and the bytes.
-    short: BTreeMap<TenureId, (Offset, usize)>,
+    short: LeanMap<TenureId, (Offset, usize)>,
     /// The number of writes that it waits for.
     pub(super) writes: usize,
     pub(super) is_reading: bool,
     has_records: bool,
-    results: BTreeMap<TopicIdPartition, SharedPartition>,
+    results: LeanMap<TopicIdPartition, SharedPartition>,
 }
 
 /// A read in flight.
@@ -58,11 +57,11 @@ impl Fetch {
             min_bytes,
             room,
             tenures: Vec::new(),
-            short: BTreeMap::new(),
+            short: LeanMap::new(),
             writes: 0,
             is_reading: false,
             has_records: false,
-            results: BTreeMap::new(),
+            results: LeanMap::new(),
         }
     }
 

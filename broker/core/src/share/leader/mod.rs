@@ -13,13 +13,13 @@ use crate::authorizer::Rights;
 use crate::coordinator::{Now, RequestId, Timers};
 use crate::metadata::{GroupSettings, MetadataImage};
 use crate::partition::{Leadership, OffsetRequest};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::ShareKey;
 use broker_types::{ErrorCode, GroupId, LeaderEpoch, MemberId, MonoTime, Observation, Offset, TopicIdPartition};
 use broker_wire::messages::share::{ShareFetchRequest, ShareFetchResponse};
 use broker_wire::{Request, Response};
 use fetches::Fetch;
 use sessions::Session;
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -101,14 +101,14 @@ pub struct ShareLeader {
     max_sessions: usize,
     image: MetadataImage,
     now: Now,
-    sessions: BTreeMap<(GroupId, MemberId), Session>,
-    fetches: BTreeMap<RequestId, Fetch>,
-    tenures: BTreeMap<TenureId, Tenure>,
+    sessions: LeanMap<(GroupId, MemberId), Session>,
+    fetches: LeanMap<RequestId, Fetch>,
+    tenures: LeanMap<TenureId, Tenure>,
     /// The same by group and partition.
-    loaded: BTreeMap<GroupId, BTreeMap<TopicIdPartition, TenureId>>,
+    loaded: LeanMap<GroupId, LeanMap<TopicIdPartition, TenureId>>,
     next_tenure: u64,
     /// The tenures that the current step has changed.
-    changed: BTreeSet<TenureId>,
+    changed: LeanSet<TenureId>,
     timers: Timers<Timer>,
 }
 
@@ -120,12 +120,12 @@ impl ShareLeader {
             max_sessions,
             image,
             now,
-            sessions: BTreeMap::new(),
-            fetches: BTreeMap::new(),
-            tenures: BTreeMap::new(),
-            loaded: BTreeMap::new(),
+            sessions: LeanMap::new(),
+            fetches: LeanMap::new(),
+            tenures: LeanMap::new(),
+            loaded: LeanMap::new(),
             next_tenure: 0,
-            changed: BTreeSet::new(),
+            changed: LeanSet::new(),
             timers: Timers::default(),
         }
     }
@@ -174,7 +174,7 @@ impl ShareLeader {
     ///
     /// When an invariant is broken.
     pub fn check_invariants(&self) {
-        assert_eq!(self.loaded.values().map(BTreeMap::len).sum::<usize>(), self.tenures.len());
+        assert_eq!(self.loaded.values().map(LeanMap::len).sum::<usize>(), self.tenures.len());
         for tenure in self.tenures.values() {
             assert!(
                 tenure.waiting.iter().all(|id| self.fetches.contains_key(id)),

@@ -5,10 +5,10 @@ use super::{ConnectionId, Output, ShareLeader, ShareRequest};
 use crate::authorizer::Operation;
 use crate::coordinator::RequestId;
 use crate::share::partition::results;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, MemberId, TopicIdPartition};
 use broker_wire::messages::share::{AcknowledgementBatch, OfTopic, ShareFetchResponse};
-use std::collections::{BTreeMap, BTreeSet};
 
 const OPEN: i32 = 0;
 pub(super) const CLOSE: i32 = -1;
@@ -23,7 +23,7 @@ pub(super) struct Session {
     connection: ConnectionId,
     /// That of the next request.
     epoch: i32,
-    partitions: BTreeSet<TopicIdPartition>,
+    partitions: LeanSet<TopicIdPartition>,
     /// Its latest fetch, which may still wait.
     fetch: Option<RequestId>,
 }
@@ -43,7 +43,7 @@ impl ShareRequest {
             .clone()
             .filter(crate::share::is_member_id)
             .ok_or("The member id must have 1 to 36 characters.")?;
-        let mut listed = BTreeSet::new();
+        let mut listed = LeanSet::new();
         match () {
             () if !(0..=1).contains(&body.acquire_mode) => Err("The acquire mode must be 0 or 1."),
             () if body.renews
@@ -128,12 +128,7 @@ impl ShareLeader {
             (OPEN, _) => {
                 let connection =
                     former.filter(|_| planted(Bug::Q07)).map_or(request.connection, |former| former.connection);
-                Session {
-                    connection,
-                    epoch,
-                    partitions: BTreeSet::new(),
-                    fetch: former.and_then(|former| former.fetch),
-                }
+                Session { connection, epoch, partitions: LeanSet::new(), fetch: former.and_then(|former| former.fetch) }
             }
             (_, None) => {
                 return Err((ErrorCode::ShareSessionNotFound, "The member has no share session on this broker."));
@@ -206,7 +201,7 @@ impl ShareLeader {
         if let Some(fetch) = self.sessions.remove(key).and_then(|session| session.fetch) {
             self.cut_short(fetch, true, out);
         }
-        for id in self.loaded.get(&key.0).into_iter().flat_map(BTreeMap::values) {
+        for id in self.loaded.get(&key.0).into_iter().flat_map(LeanMap::values) {
             self.changed.insert(*id);
             if let Some(records) = self.tenures.get_mut(id).and_then(|tenure| tenure.records.as_mut()) {
                 records.session_ended(&key.1);

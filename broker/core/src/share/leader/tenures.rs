@@ -7,6 +7,7 @@ use crate::log::ReadLimit;
 use crate::metadata::{MetadataImage, Start};
 use crate::partition::{Leadership, OffsetQuery, OffsetRequest};
 use crate::share::partition::{Rules, SharePartition};
+use broker_types::lean::LeanSet;
 use broker_types::observation::{ShareChanged, ShareEvent, ShareKey, StoredShare, Unlock};
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, Mark, MonoTime, Offset, TopicIdPartition};
@@ -14,7 +15,6 @@ use broker_wire::messages::share::OfTopic;
 use broker_wire::messages::share_state::*;
 use broker_wire::records::share::StateBatch;
 use broker_wire::{Request, Response};
-use std::collections::BTreeSet;
 
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Tenure {
@@ -25,7 +25,7 @@ pub(super) struct Tenure {
     /// `None` until it is loaded.
     pub(super) records: Option<SharePartition>,
     /// The fetches that want records, oldest first.
-    pub(super) waiting: BTreeSet<RequestId>,
+    pub(super) waiting: LeanSet<RequestId>,
     /// The requests that wait for the next write, and for the one in flight.
     pub(super) unsent: Vec<RequestId>,
     sent: Vec<RequestId>,
@@ -85,7 +85,7 @@ impl ShareLeader {
                 starting: None,
                 served: None,
                 records: None,
-                waiting: BTreeSet::new(),
+                waiting: LeanSet::new(),
                 unsent: Vec::new(),
                 sent: Vec::new(),
                 reading: None,

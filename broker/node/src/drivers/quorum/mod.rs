@@ -24,6 +24,7 @@ use broker_core::metadata::MetadataImage;
 use broker_core::raft::{self, BatchId, FetchOutcome, FetchedRecords, LogRange, ProposedBatch, Raft, Reply, SendId};
 use broker_env::watch;
 use broker_types::TopicIdPartition;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{Appended, MetadataContradicted, Truncated};
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole};
 use broker_wire::record_batch::{Compression, RecordBatch, RecordBatchBuilder, split_fetched_batches};
@@ -33,7 +34,7 @@ use bytes::{Bytes, BytesMut};
 use open::MetadataLog;
 use peers::Peers;
 use snapshots::SnapshotWork;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
@@ -100,10 +101,10 @@ pub(crate) struct Quorum {
     next_id: u64,
     peers: Peers,
     voters: VoterWork,
-    peer_replies: BTreeMap<raft::RequestId, oneshot::Sender<(Reply, Bytes)>>,
-    controller_replies: BTreeMap<controller::RequestId, oneshot::Sender<Result<ControllerResponse, Refusal>>>,
+    peer_replies: LeanMap<raft::RequestId, oneshot::Sender<(Reply, Bytes)>>,
+    controller_replies: LeanMap<controller::RequestId, oneshot::Sender<Result<ControllerResponse, Refusal>>>,
     /// Batches that were proposed or fetched, until they are appended.
-    batches: BTreeMap<BatchId, Vec<RecordBatch>>,
+    batches: LeanMap<BatchId, Vec<RecordBatch>>,
     shutting_down: Vec<oneshot::Sender<()>>,
     raft_out: Vec<raft::Output>,
     controller_out: Vec<controller::Output>,
@@ -142,9 +143,9 @@ impl Quorum {
             next_id: 0,
             peers: Peers::default(),
             voters: VoterWork::default(),
-            peer_replies: BTreeMap::new(),
-            controller_replies: BTreeMap::new(),
-            batches: BTreeMap::new(),
+            peer_replies: LeanMap::new(),
+            controller_replies: LeanMap::new(),
+            batches: LeanMap::new(),
             shutting_down: Vec::new(),
             raft_out: Vec::new(),
             controller_out: Vec::new(),

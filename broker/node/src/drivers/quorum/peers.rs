@@ -6,14 +6,14 @@ use crate::node::Node;
 use crate::protocol::{leader_address, quorum_api};
 use broker_core::raft::{self, SendId};
 use broker_types::NodeId;
+use broker_types::lean::LeanMap;
 use bytes::Bytes;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
 /// Each peer has two connections, so that a fetch that waits at the leader does not delay a vote.
 #[derive(Default)]
-pub(super) struct Peers(BTreeMap<(NodeId, bool), mpsc::Sender<(SendId, raft::Request)>>);
+pub(super) struct Peers(LeanMap<(NodeId, bool), mpsc::Sender<(SendId, raft::Request)>>);
 
 impl Peers {
     /// Returns `false` if the peer's address is unknown, or too many requests wait for it.

@@ -9,8 +9,9 @@ use crate::storage::StorageError;
 use broker_core::controller::{self, ControllerRequest, Refusal};
 use broker_core::raft::{self, RaftRole, VoterChange};
 use broker_types::ErrorCode;
+use broker_types::lean::LeanMap;
 use broker_wire::records::control::Voters;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
@@ -22,7 +23,7 @@ pub(super) struct VoterWork {
     pub(super) upgrades: bool,
     pub(super) requests: VecDeque<VoterRequest>,
     /// The answers that wait for a commit.
-    answers: BTreeMap<controller::RequestId, (oneshot::Sender<Answer>, Answer)>,
+    answers: LeanMap<controller::RequestId, (oneshot::Sender<Answer>, Answer)>,
     /// The last record that was stored as the voters to start with.
     remembered: Option<Arc<Voters>>,
 }

@@ -8,9 +8,9 @@ use crate::node::Node;
 use crate::remote::RemoteError;
 use broker_core::metadata::{STORE_ID, TopicConfigs, missing_settings};
 use broker_types::Uuid;
+use broker_types::lean::LeanSet;
 use broker_types::observation::RemoteState;
 use rand_core::Rng;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ pub(super) struct Claim {
     /// The identity that it has written to its store.
     offered: Option<Uuid>,
     /// The segments that it has found beside that identity.
-    found: BTreeSet<Uuid>,
+    found: LeanSet<Uuid>,
 }
 
 impl Claim {
@@ -101,7 +101,7 @@ impl Claim {
         }
         let mut ids = node.env.entropy("remote/identity");
         let offered = Uuid::draw(|| ids.next_u64());
-        *self = Claim { offered: Some(offered), found: BTreeSet::new() };
+        *self = Claim { offered: Some(offered), found: LeanSet::new() };
         node.remote.store.write_identity(offered, &node.config.cluster_id).await.map(|()| offered)
     }
 }

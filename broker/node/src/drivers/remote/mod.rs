@@ -17,7 +17,7 @@ use crate::race::race;
 use crate::remote::RemoteError;
 use broker_core::metadata::TopicConfigs;
 use broker_types::TopicIdPartition;
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -53,7 +53,7 @@ pub(super) fn setting(node: &Node, key: &str) -> i64 {
 async fn run(node: Arc<Node>, replicas: mpsc::Sender<ReplicaMessage>) {
     let mut identifying = Weak::new();
     let interval = node.config.settings.remote_task_interval;
-    let mut running: BTreeMap<(TopicIdPartition, Duty), Weak<()>> = BTreeMap::new();
+    let mut running: LeanMap<(TopicIdPartition, Duty), Weak<()>> = LeanMap::new();
     while let Ok(tiered) = ask(&replicas, ReplicaMessage::Tiered).await {
         if topic::partitions(&node).is_err() {
             topic::create(&node).await;

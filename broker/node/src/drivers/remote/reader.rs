@@ -6,6 +6,7 @@ use crate::drivers::fetcher::update_address;
 use crate::node::Node;
 use crate::race::{First, race};
 use broker_core::metadata::MetadataImage;
+use broker_types::lean::LeanSet;
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 use broker_wire::messages::FetchRequest;
 use broker_wire::messages::convert::{from_error_code, to_leader_epoch, to_uuid};
@@ -14,7 +15,6 @@ use broker_wire::messages::fetch_response::PartitionData;
 use broker_wire::record_batch::{BatchError, split_fetched_batches};
 use broker_wire::records::remote::RemoteRecord;
 use broker_wire::{Request, Response};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ const MAX_WAIT: Duration = Duration::from_secs(2);
 const MAX_BYTES: i32 = 1 << 20;
 
 pub(super) async fn run(node: Arc<Node>) {
-    let (mut metadata, mut known) = (node.metadata.clone(), BTreeSet::new());
+    let (mut metadata, mut known) = (node.metadata.clone(), LeanSet::new());
     loop {
         node.remote.catalog.drop_deleted_homes(&node.image());
         for broker in node.image().brokers().keys().filter(|broker| known.insert(**broker)) {

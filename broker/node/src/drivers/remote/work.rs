@@ -7,13 +7,13 @@ use crate::mailbox::replicas::{ReplicaMessage, ask};
 use crate::node::Node;
 use crate::remote::{RemoteError, Source};
 use broker_core::log::remote::RemoteSegment;
+use broker_types::lean::LeanSet;
 use broker_types::observation::RemoteState;
 use broker_types::{ErrorCode, Mark, TopicIdPartition, Uuid};
 use broker_wire::records::remote::{
     Contents, NamedPartition, RemoteRecord, SegmentAdded, SegmentEpoch, SegmentId, SegmentUpdated,
 };
 use rand_core::Rng;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -106,14 +106,14 @@ pub(super) async fn remove_next(
     partition: TopicIdPartition,
 ) -> Result<bool, RemoteError> {
     let trim = |readable| ask(replicas, move |reply| ReplicaMessage::Trim { partition, readable, reply });
-    let Ok(trimmed) = trim(BTreeSet::new()).await else { return Ok(false) };
+    let Ok(trimmed) = trim(LeanSet::new()).await else { return Ok(false) };
     if trimmed.unread.is_empty() {
         return delete(node, trimmed.obsolete).await;
     }
 
     // Local segments go only for copies that this broker has just read back.
     identity::confirm(node).await?;
-    let mut readable = BTreeSet::new();
+    let mut readable = LeanSet::new();
     let found = node.remote.store.find_all(trimmed.unread, &mut readable).await;
     let has_deleted = delete(node, trim(readable).await.ok().and_then(|trimmed| trimmed.obsolete)).await?;
     found.map(|()| has_deleted).map_err(|error| RemoteError::OnlyLocal(Box::new(error)))

@@ -11,11 +11,10 @@ use super::{Replicas, metadata};
 use crate::storage::StorageError;
 use broker_core::log::compaction::{Compaction, Dirty, MapLimits, Pass};
 use broker_core::partition::Input;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanSet, LeanSort};
 use broker_types::observation::{Cleaned, Decided, Expired};
 use broker_types::{MonoTime, Offset, TopicIdPartition, TopicPartition, WallTime};
 use rand_core::Rng;
-use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 /// The timers of retention and of the log cleaner.
@@ -23,13 +22,13 @@ pub(super) struct Cleanup {
     retention_due: MonoTime,
     cleaner_due: MonoTime,
     /// The directories in which a cleaning runs. It can outlive its partition.
-    running: BTreeSet<TopicPartition>,
+    running: LeanSet<TopicPartition>,
     cleanings: u64,
 }
 
 impl Cleanup {
     pub(super) fn new(retention_due: MonoTime) -> Self {
-        Cleanup { retention_due, cleaner_due: MonoTime::NEVER, running: BTreeSet::new(), cleanings: 0 }
+        Cleanup { retention_due, cleaner_due: MonoTime::NEVER, running: LeanSet::new(), cleanings: 0 }
     }
 
     pub(super) fn wakeup(&self) -> MonoTime {

@@ -5,19 +5,19 @@ use super::files::{Copying, Moved};
 use crate::mailbox::replicas::Placement;
 use broker_core::metadata::LOST_DIRECTORY;
 use broker_core::partition::{Input, ProduceResult};
+use broker_types::lean::LeanMap;
 use broker_types::observation::ReplicaRemoved;
 use broker_types::{ErrorCode, TopicIdPartition, TopicPartition};
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 /// The moves that operators have asked for.
 #[derive(Default)]
 pub(super) struct Moves {
     /// Also for partitions that have no replica here yet.
-    wanted: BTreeMap<TopicIdPartition, usize>,
-    running: BTreeMap<TopicIdPartition, Copying>,
+    wanted: LeanMap<TopicIdPartition, usize>,
+    running: LeanMap<TopicIdPartition, Copying>,
     /// Those that the last process did not complete.
-    pub(super) interrupted: BTreeMap<TopicPartition, usize>,
+    pub(super) interrupted: LeanMap<TopicPartition, usize>,
     /// The broker shuts down.
     pub(super) have_ended: bool,
 }
@@ -133,7 +133,7 @@ impl Replicas {
             return;
         };
         wanted.retain(|_, to| self.node.log_dirs.is_online(*to));
-        let ended = running.extract_if(.., |id, copying| {
+        let ended = running.extract_if(|id, copying| {
             let is_frozen = partitions.get(*id).is_some_and(|hosted| hosted.frozen.is_some());
             !partitions.is_copied_by(*id, copying) || !is_frozen && wanted.get(id) != Some(&copying.to)
         });

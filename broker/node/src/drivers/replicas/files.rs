@@ -24,12 +24,11 @@ use crate::storage::{
 use broker_core::log::remote::Prefix;
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{FetchPosition, Input, Output};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_types::observation::Decided;
 use broker_types::observation::ReplicaRemoved;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicIdPartition, TopicPartition};
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -43,10 +42,10 @@ const MAX_SYNCING: usize = 8;
 pub(super) struct Files {
     node: Arc<Node>,
     /// For each log directory that could be read at the start.
-    tools: BTreeMap<usize, Tools>,
+    tools: LeanMap<usize, Tools>,
     jobs: Jobs,
     /// The partitions in the directories that were neither opened nor removed yet.
-    found: BTreeMap<(TopicPartition, usize), Found>,
+    found: LeanMap<(TopicPartition, usize), Found>,
     done: mpsc::Sender<Done>,
     /// One log at a time is copied to another directory.
     copying: Arc<Semaphore>,
@@ -142,7 +141,7 @@ struct Tools {
 impl Files {
     /// `done` receives the results of the jobs.
     pub(super) fn new(node: Arc<Node>, opened: Opened, done: mpsc::Sender<Done>) -> Self {
-        let (mut tools, mut found) = (BTreeMap::new(), BTreeMap::new());
+        let (mut tools, mut found) = (LeanMap::new(), LeanMap::new());
         for (index, (dir, contents)) in opened {
             let checkpoints = Checkpoints::start(&node, dir.clone(), &contents);
             let was_clean = contents.clean_shutdown.is_some();
@@ -306,8 +305,8 @@ impl Files {
         offsets: impl Iterator<Item = (&'a Hosted, Offset)>,
     ) -> bool {
         self.jobs.remove_ended();
-        let mut changes: BTreeMap<usize, Vec<_>> =
-            self.node.log_dirs.online().map(|index| (index, Vec::new())).lean_collect();
+        let mut changes: LeanMap<usize, Vec<_>> =
+            self.node.log_dirs.online().map(|index| (index, Vec::new())).collect();
         for (hosted, offset) in offsets.filter(|(hosted, _)| hosted.frozen.is_none()) {
             changes.entry(hosted.directory).and_modify(|list| list.push((file, hosted.name.clone(), Some(offset))));
         }
@@ -339,7 +338,7 @@ impl Files {
         }
         drop(closed);
         self.jobs.finish().await;
-        let mut changes: BTreeMap<usize, Vec<_>> = BTreeMap::new();
+        let mut changes: LeanMap<usize, Vec<_>> = LeanMap::new();
         while let Some((index, offsets)) = offsets.recv().await {
             changes.entry(index).or_default().extend(offsets);
         }

@@ -3,7 +3,7 @@
 use crate::node::Node;
 use crate::storage::StorageError;
 use broker_types::TopicPartition;
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,12 +14,12 @@ use tokio::sync::oneshot::{self, error::TryRecvError};
 pub(super) struct Jobs {
     node: Arc<Node>,
     /// The latest job of each directory. The channel closes when the job ends.
-    latest: BTreeMap<TopicPartition, oneshot::Receiver<()>>,
+    latest: LeanMap<TopicPartition, oneshot::Receiver<()>>,
 }
 
 impl Jobs {
     pub(super) fn new(node: Arc<Node>) -> Self {
-        Jobs { node, latest: BTreeMap::new() }
+        Jobs { node, latest: LeanMap::new() }
     }
 
     /// Starts a job on the directory of `partition`. If it fails, its log directory fails, and no later job begins in it.

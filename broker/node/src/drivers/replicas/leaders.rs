@@ -6,10 +6,9 @@ use crate::node::Node;
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{FetchPosition, FetchResult};
 use broker_core::throttle::{Side, Throttle, Traffic};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{Entry, LeanMap, LeanSet};
 use broker_types::{Mark, MonoTime, NodeId, Observation, Offset, TopicIdPartition, TopicName};
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -30,21 +29,21 @@ struct Leader {
     /// A request is in flight.
     busy: bool,
     /// Where each partition fetches next, and not before which time.
-    positions: BTreeMap<TopicIdPartition, (MonoTime, FetchPosition)>,
+    positions: LeanMap<TopicIdPartition, (MonoTime, FetchPosition)>,
     /// The positions in the leader's fetch session (KIP-227). Empty if it has none for this broker.
-    session: BTreeMap<TopicIdPartition, FetchPosition>,
+    session: LeanMap<TopicIdPartition, FetchPosition>,
     /// The partitions whose position is not the one in the session.
-    changed: BTreeSet<TopicIdPartition>,
+    changed: LeanSet<TopicIdPartition>,
     /// When each partition last got records without a session. Within one, the leader decides whose turn it is.
-    served: BTreeMap<TopicIdPartition, MonoTime>,
+    served: LeanMap<TopicIdPartition, MonoTime>,
     /// Partitions that need the leader's log start and log end first.
     out_of_range: VecDeque<(TopicIdPartition, TopicName, FetchPosition)>,
     /// Partitions whose last records are being written, and synced if `flush.messages` is 1.
-    writing: BTreeSet<TopicIdPartition>,
+    writing: LeanSet<TopicIdPartition>,
     /// The next fetch confirms these records. It waits for them until this time.
     holds_until: MonoTime,
     /// The last high watermark of each throttled partition. The leader waits for a follower that has reached it.
-    high_watermarks: BTreeMap<TopicIdPartition, Offset>,
+    high_watermarks: LeanMap<TopicIdPartition, Offset>,
 }
 
 impl Leader {
@@ -76,7 +75,7 @@ impl Leader {
 
     fn begin_session(&mut self) {
         self.session.clear();
-        self.changed = self.positions.keys().copied().lean_collect();
+        self.changed = self.positions.keys().copied().collect();
     }
 
     /// Returns the changes to the session for the next request. `None` if there is nothing to fetch.
@@ -271,14 +270,14 @@ impl Leaders {
                 fetcher,
                 restarts,
                 busy: false,
-                positions: BTreeMap::new(),
-                session: BTreeMap::new(),
-                changed: BTreeSet::new(),
-                served: BTreeMap::new(),
+                positions: LeanMap::new(),
+                session: LeanMap::new(),
+                changed: LeanSet::new(),
+                served: LeanMap::new(),
                 out_of_range: VecDeque::new(),
-                writing: BTreeSet::new(),
+                writing: LeanSet::new(),
                 holds_until: MonoTime(0),
-                high_watermarks: BTreeMap::new(),
+                high_watermarks: LeanMap::new(),
             });
         }
         &mut self.leaders[index]

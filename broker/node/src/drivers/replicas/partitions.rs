@@ -14,6 +14,7 @@ use broker_core::log::{ProducerSnapshotRow, SegmentFacts};
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{BatchId, FollowerFetch, Input, Leadership, Output, PartitionMetadata, Reach};
 use broker_env::watch;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::SegmentsDeleted;
 use broker_types::planted::{Bug, planted};
 use broker_types::{
@@ -21,7 +22,7 @@ use broker_types::{
     TopicPartition,
 };
 use broker_wire::record_batch::RecordBatch;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -33,19 +34,19 @@ const SEARCH_MAX_BYTES: usize = 64 << 20;
 pub(super) struct Partitions {
     node: Arc<Node>,
     files: Files,
-    hosted: BTreeMap<TopicIdPartition, Hosted>,
+    hosted: LeanMap<TopicIdPartition, Hosted>,
     /// The partitions whose replica is with a job. To others they are not here yet.
-    away: BTreeMap<TopicIdPartition, Away>,
+    away: LeanMap<TopicIdPartition, Away>,
     /// The partitions whose logs cannot be opened.
-    damaged: BTreeMap<TopicIdPartition, (TopicPartition, usize)>,
+    damaged: LeanMap<TopicIdPartition, (TopicPartition, usize)>,
     /// The partitions whose logs are, or may be, in a directory that has failed. A second log must not be created for them.
-    offline: BTreeSet<TopicIdPartition>,
+    offline: LeanSet<TopicIdPartition>,
     /// The number of logs in each directory.
-    counts: BTreeMap<usize, usize>,
+    counts: LeanMap<usize, usize>,
     /// When replicas need [`Input::Wakeup`].
-    wakeups: BTreeSet<(MonoTime, TopicIdPartition)>,
+    wakeups: LeanSet<(MonoTime, TopicIdPartition)>,
     /// The leaderships that coordinators subscribed to, also of partitions that are not here.
-    leaderships: BTreeMap<TopicIdPartition, watch::Sender<Option<Leadership>>>,
+    leaderships: LeanMap<TopicIdPartition, watch::Sender<Option<Leadership>>>,
     last_id: u64,
     /// The number of [`moved`](Partitions::moved) calls.
     moves: u64,
@@ -70,15 +71,15 @@ impl Partitions {
         Partitions {
             node,
             files,
-            hosted: BTreeMap::new(),
-            away: BTreeMap::new(),
-            damaged: BTreeMap::new(),
-            offline: BTreeSet::new(),
-            counts: BTreeMap::new(),
+            hosted: LeanMap::new(),
+            away: LeanMap::new(),
+            damaged: LeanMap::new(),
+            offline: LeanSet::new(),
+            counts: LeanMap::new(),
             moves: 0,
             to_wake: Vec::new(),
-            wakeups: BTreeSet::new(),
-            leaderships: BTreeMap::new(),
+            wakeups: LeanSet::new(),
+            leaderships: LeanMap::new(),
             last_id: 0,
         }
     }
@@ -637,7 +638,7 @@ impl Partitions {
 }
 
 /// Moves a replica's wakeup to an earlier time if it needs that. One that is too early stays: it would move with each request.
-fn schedule(wakeups: &mut BTreeSet<(MonoTime, TopicIdPartition)>, partition: TopicIdPartition, hosted: &mut Hosted) {
+fn schedule(wakeups: &mut LeanSet<(MonoTime, TopicIdPartition)>, partition: TopicIdPartition, hosted: &mut Hosted) {
     if let Some(new) = hosted.replica.wakeup().filter(|new| hosted.wakeup.is_none_or(|old| *new < old)) {
         if let Some(old) = hosted.wakeup.replace(new) {
             wakeups.remove(&(old, partition));

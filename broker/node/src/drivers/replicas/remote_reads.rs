@@ -8,8 +8,8 @@ use super::files::{Done, ReadKey};
 use crate::drivers::remote::{self, reads::RemoteFetch};
 use crate::mailbox::replicas::{Fetch, FetchPartition};
 use crate::remote::Records;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{ErrorCode, MonoTime, Offset, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -28,11 +28,11 @@ type Outcome = Result<Records, ErrorCode>;
 #[derive(Default)]
 pub(super) struct RemoteReads {
     /// At most `remote.log.reader.max.pending.tasks`, each with the time from which no local record waits for it.
-    running: BTreeMap<ReadKey, MonoTime>,
+    running: LeanMap<ReadKey, MonoTime>,
     /// Each with its expiry.
-    finished: BTreeMap<ReadKey, (MonoTime, Outcome)>,
+    finished: LeanMap<ReadKey, (MonoTime, Outcome)>,
     /// The partitions whose fetches wait for a place in `running`.
-    queued: BTreeSet<TopicIdPartition>,
+    queued: LeanSet<TopicIdPartition>,
 }
 
 /// What one pass over the partitions of a fetch has asked of the store.

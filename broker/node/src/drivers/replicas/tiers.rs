@@ -8,9 +8,9 @@ use crate::remote::{Source, Span};
 use crate::storage::StorageError;
 use broker_core::log::remote::Tiers;
 use broker_core::partition::{FetchPosition, Input, OffsetQuery};
+use broker_types::lean::LeanSet;
 use broker_types::observation::{Expired, Offloaded};
 use broker_types::{LeaderEpoch, Offset, ReplicaRole, TopicIdPartition, Uuid, WallTime};
-use std::collections::BTreeSet;
 use tokio::sync::oneshot;
 
 impl Replicas {
@@ -36,7 +36,7 @@ impl Replicas {
     }
 
     /// Applies both kinds of retention. No append may be in flight.
-    pub(super) async fn trim(&mut self, partition: TopicIdPartition, readable: &BTreeSet<Uuid>) -> Option<Trimmed> {
+    pub(super) async fn trim(&mut self, partition: TopicIdPartition, readable: &LeanSet<Uuid>) -> Option<Trimmed> {
         self.partitions.get(partition).filter(|hosted| hosted.frozen.is_none() && self.image.cleans_up())?;
         let (tiering, decided, led_in) = (self.tiering(partition), self.decided(), self.led_in(partition));
         let mut unread = Vec::new();

@@ -3,8 +3,8 @@
 use crate::mailbox::replicas::{Fetch, FetchAnswer, FetchPartition};
 use broker_core::partition::{Ends, ProduceResult, Read, RequestId};
 use broker_core::purgatory::{Purgatory, Watch};
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, MonoTime, TopicIdPartition};
-use std::collections::BTreeMap;
 use tokio::sync::oneshot;
 
 /// Bound on the partitions of one produce request.
@@ -15,8 +15,8 @@ const MAX_WATCHED: usize = 1 << 19;
 #[derive(Default)]
 pub(super) struct Waiting {
     last_id: u64,
-    produces: BTreeMap<u64, WaitingProduce>,
-    fetches: BTreeMap<u64, Box<WaitingFetch>>,
+    produces: LeanMap<u64, WaitingProduce>,
+    fetches: LeanMap<u64, Box<WaitingFetch>>,
     /// The number of partitions in all `fetches`.
     watched: usize,
     purgatory: Purgatory<u64, TopicIdPartition>,

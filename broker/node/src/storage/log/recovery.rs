@@ -26,9 +26,8 @@ use crate::storage::segment::{
 use crate::storage::swap::{self, CLEANED, DELETED, SWAP};
 use crate::storage::whole_file::{TEMPORARY, create_dir_durably, remove_if_there};
 use broker_env::{OpenMode, SharedEnv};
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanSet, LeanSort};
 use broker_types::{BatchSummary, Offset};
-use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
@@ -225,7 +224,7 @@ async fn sweep(
     dir: &Path,
     log_start: Offset,
     recovery: &Recovery,
-) -> Result<(Vec<Offset>, BTreeSet<Offset>), StorageError> {
+) -> Result<(Vec<Offset>, LeanSet<Offset>), StorageError> {
     let disk = env.disk();
     let mut entries = match disk.list(dir).await {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -237,7 +236,7 @@ async fn sweep(
     if swap::recover(disk, dir, &entries).await? {
         entries = disk.list(dir).await.doing("list", dir)?;
     }
-    let (mut bases, mut with_aborted) = (Vec::new(), BTreeSet::new());
+    let (mut bases, mut with_aborted) = (Vec::new(), LeanSet::new());
     for entry in entries.iter().filter(|entry| !entry.is_dir) {
         match parse_file_name(&entry.name) {
             Some((base, LOG)) => bases.push(base),

@@ -5,6 +5,7 @@ use broker_core::log::ProducerState;
 use broker_core::log::compaction::{Dirty, MapLimits, Pass};
 use broker_env::{Env, OpenMode};
 use broker_types::WallTime;
+use broker_types::lean::LeanSet;
 use broker_wire::record_batch::split_batches;
 
 const END: i64 = 30;
@@ -52,7 +53,7 @@ fn offsets(log: &Log) -> Vec<i64> {
 fn a_crash_at_any_step_leaves_each_segment_old_or_cleaned() {
     // The cleaner yields to other tasks.
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    let mut outcomes = std::collections::BTreeSet::new();
+    let mut outcomes = LeanSet::new();
     for (changes, loses_power) in (0..).flat_map(|changes| [(changes, false), (changes, true)]) {
         let (env, mut log) = written();
         *env.faults.changes_left.lock().unwrap() = Some(changes);

@@ -1,12 +1,12 @@
 //! A disk in memory that tracks what is durable, and an environment that consists of this disk only.
 
 use broker_env::{Completion, DirEntry, Disk, DiskSpace, Env, File, Network, OpenMode, RawTimer, Task, Timer};
+use broker_types::lean::LeanMap;
 use broker_types::{MonoTime, WallTime};
 use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::path::{Component, Path};
 use std::pin::pin;
@@ -30,8 +30,8 @@ enum Node {
 
 #[derive(Default)]
 struct MemDir {
-    names: Mutex<BTreeMap<String, Node>>,
-    durable: Mutex<BTreeMap<String, Node>>,
+    names: Mutex<LeanMap<String, Node>>,
+    durable: Mutex<LeanMap<String, Node>>,
 }
 
 #[derive(Default)]

@@ -1,6 +1,6 @@
 use super::*;
 use broker_env::{Env, OpenMode};
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 
 fn some() -> Vec<RecordBatch> {
     (0..20).map(|number| batch(2 * number, 2, number as i32 / 8, 1000 + number, 120)).collect()
@@ -10,7 +10,7 @@ fn crashed(recovery_point: i64) -> OpenLog {
     OpenLog { recovery_point: Offset(recovery_point), ..OpenLog::default() }
 }
 
-fn files(env: &MemEnv) -> BTreeMap<String, Bytes> {
+fn files(env: &MemEnv) -> LeanMap<String, Bytes> {
     names(env, DIR).into_iter().map(|name| (name.clone(), content(env, &format!("{DIR}/{name}")))).collect()
 }
 

@@ -7,10 +7,10 @@ use crate::findings::{AtRisk, Findings, Source};
 use crate::lineage::coordinator_losses::CoordinatorLosses;
 use crate::registry::{CheckInfo, TRANSACTION_DATA, TRANSACTION_MARKERS};
 use crate::verdict::about;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{Appended, TransactionChanged, TransactionMarker};
 use broker_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition, TransactionState};
 use checker_histories::Proof;
-use std::collections::BTreeMap;
 
 /// Data of a transaction that has no marker yet.
 #[derive(Clone, Copy, Debug)]
@@ -33,9 +33,9 @@ struct Latest {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Markers {
-    latest: BTreeMap<Key, Latest>,
+    latest: LeanMap<Key, Latest>,
     /// Where the coordinator epoch of the markers changes in the leader's log, and to what.
-    coordinators: BTreeMap<Key, Vec<(Offset, LeaderEpoch)>>,
+    coordinators: LeanMap<Key, Vec<(Offset, LeaderEpoch)>>,
 }
 
 /// One comparison of a partition with the coordinator of a producer. It spans two logs, so it is a promise.

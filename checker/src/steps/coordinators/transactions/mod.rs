@@ -8,12 +8,12 @@ use crate::evidence::history::SimTime;
 use crate::findings::{Findings, Source};
 use crate::lineage::coordinator_losses::CoordinatorLosses;
 use crate::steps::replication::replica_set::ReplicaSet;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{Acknowledged, Appended, HighWatermark, TransactionChanged, TransactionMarker};
 use broker_types::{NodeId, Offset, ProducerId, TopicIdPartition, TransactionalId};
 use markers::Markers;
 use sequences::Sequences;
 use states::States;
-use std::collections::BTreeMap;
 
 /// One producer in one partition.
 type Key = (TopicIdPartition, ProducerId);
@@ -21,12 +21,12 @@ type Key = (TopicIdPartition, ProducerId);
 /// All producers and their transactions.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Transactions {
-    sequences: BTreeMap<TopicIdPartition, Sequences>,
+    sequences: LeanMap<TopicIdPartition, Sequences>,
     markers: Markers,
     states: States,
     /// The markers of leaders that were deposed. They will be truncated, and the next leader may write one at the same offset, unless the
     /// former leader still acknowledges them: then the next one has them, too.
-    stale_markers: BTreeMap<(NodeId, TopicIdPartition, Offset), Option<TransactionMarker>>,
+    stale_markers: LeanMap<(NodeId, TopicIdPartition, Offset), Option<TransactionMarker>>,
 }
 
 impl Transactions {
@@ -97,7 +97,7 @@ impl Transactions {
         losses: &CoordinatorLosses,
     ) {
         let key = |offset| (source.node, fact.partition, offset);
-        for (_, marker) in self.stale_markers.extract_if(key(Offset::ZERO)..key(fact.high_watermark), |_, _| true) {
+        for (_, marker) in self.stale_markers.drain(key(Offset::ZERO)..key(fact.high_watermark)) {
             if let Some(marker) = marker {
                 self.markers.marker_written(source, out, &marker, &self.states, losses);
             }

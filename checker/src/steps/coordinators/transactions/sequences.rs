@@ -4,9 +4,9 @@ use crate::evidence::history::SimTime;
 use crate::findings::{Findings, Source};
 use crate::registry::PRODUCER_SEQUENCE;
 use crate::steps::replication::replica_set::ReplicaSet;
+use broker_types::lean::LeanMap;
 use broker_types::observation::Appended;
 use broker_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerStamp, increment_sequence};
-use std::collections::BTreeMap;
 
 /// A producer's latest batch in the log.
 #[derive(Clone, Copy, Debug)]
@@ -28,10 +28,10 @@ impl Latest {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sequences {
-    producers: BTreeMap<ProducerId, Latest>,
+    producers: LeanMap<ProducerId, Latest>,
     newest: LeaderEpoch,
     /// The first batch of each deposed leader that was skipped.
-    skipped: BTreeMap<LeaderEpoch, Offset>,
+    skipped: LeanMap<LeaderEpoch, Offset>,
 }
 
 impl Sequences {

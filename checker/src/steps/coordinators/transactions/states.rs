@@ -3,15 +3,15 @@
 use crate::findings::{Findings, Source};
 use crate::registry::{CheckInfo, PRODUCER_EPOCHS, TRANSACTION_MARKERS, TRANSACTION_STATE};
 use crate::verdict::about;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{CoordinatorFact, TransactionChanged, TransactionMarker};
 use broker_types::{LeaderEpoch, ProducerEpoch, ProducerId, TopicId, TransactionState, TransactionalId};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The committed state of each transactional id at its newest coordinator.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct States {
-    latest: BTreeMap<TransactionalId, TransactionChanged>,
-    owners: BTreeMap<ProducerId, TransactionalId>,
+    latest: LeanMap<TransactionalId, TransactionChanged>,
+    owners: LeanMap<ProducerId, TransactionalId>,
 }
 
 impl States {
@@ -34,9 +34,9 @@ impl States {
 /// What the logs of all coordinators have about producer ids.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Producers {
-    owners: BTreeMap<ProducerId, TransactionalId>,
+    owners: LeanMap<ProducerId, TransactionalId>,
     /// The decisions that the coordinator of each epoch has loaded or committed. `true` is a commit.
-    decisions: BTreeSet<(ProducerId, ProducerEpoch, bool, LeaderEpoch)>,
+    decisions: LeanSet<(ProducerId, ProducerEpoch, bool, LeaderEpoch)>,
 }
 
 impl Producers {
@@ -113,7 +113,7 @@ fn violation(
 }
 
 /// Whether `new` has all partitions of `old`. A coordinator cannot report those of deleted topics.
-fn keeps_partitions(old: &TransactionChanged, new: &TransactionChanged, deleted: &BTreeSet<TopicId>) -> bool {
+fn keeps_partitions(old: &TransactionChanged, new: &TransactionChanged, deleted: &LeanSet<TopicId>) -> bool {
     old.partitions.iter().all(|partition| deleted.contains(&partition.topic) || new.partitions.contains(partition))
 }
 
@@ -121,7 +121,7 @@ fn keeps_partitions(old: &TransactionChanged, new: &TransactionChanged, deleted:
 pub(crate) fn check_change(
     source: Source<'_>,
     out: &mut Findings,
-    deleted: &BTreeSet<TopicId>,
+    deleted: &LeanSet<TopicId>,
     old: &TransactionChanged,
     new: &TransactionChanged,
 ) {
@@ -151,7 +151,7 @@ pub(crate) fn difference(
     id: &TransactionalId,
     loaded: Option<&TransactionChanged>,
     replayed: Option<&TransactionChanged>,
-    deleted: &BTreeSet<TopicId>,
+    deleted: &LeanSet<TopicId>,
 ) -> Option<[String; 2]> {
     use TransactionState::{CompleteAbort, CompleteCommit, Dead};
     let replayed = replayed.filter(|fact| fact.state != Dead);

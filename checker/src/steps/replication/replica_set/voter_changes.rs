@@ -8,17 +8,16 @@ use crate::evidence::history::SimTime;
 use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::{LINEARIZABLE_VOTERS, VOTER_CHANGES};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanSet;
 use broker_types::observation::QuorumVoters;
 use broker_types::{DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset};
-use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct VoterChanges {
     /// In order of time.
     records: Vec<Record>,
     /// The disks in these records that were wiped.
-    lost: BTreeSet<DirectoryId>,
+    lost: LeanSet<DirectoryId>,
 }
 
 #[derive(Clone, Debug)]
@@ -79,8 +78,8 @@ impl ReplicaSet {
         let before = self.record_of(source.node).map(|record| &record.fact);
         let committed = self.watermark_of_epoch.get(&fact.epoch);
         let differences = |before: &QuorumVoters| {
-            let [old, new] = [before, fact].map(|record| record.voters.iter().lean_collect::<BTreeSet<_>>());
-            old.symmetric_difference(&new).count()
+            let [old, new] = [before, fact].map(|record| record.voters.iter().collect::<LeanSet<_>>());
+            old.difference(&new).count() + new.difference(&old).count()
         };
         let is_new = |id: &&NodeId| before.is_some_and(|before| !before.ids().contains(id));
         let wrong = match (before, committed) {

@@ -183,7 +183,7 @@ impl Driver<'_> {
             Arrival::Frame(id, frame) => self.bridge.receive(id, frame),
             Arrival::HungUp(id) => links.get_mut(&id).into_iter().for_each(Link::hang_up),
             Arrival::PowerLost(instance) => {
-                links.extract_if(.., |_, link| link.instance == instance).for_each(|(_, link)| link.close(around));
+                links.extract_if(|_, link| link.instance == instance).for_each(|(_, link)| link.close(around));
             }
             Arrival::Started { instance, is_first } => {
                 self.note(instance, if is_first { "starts" } else { "starts again" }, is_first);

@@ -2,10 +2,10 @@
 
 use crate::outside::Feed;
 use crate::outside::{Activity, Seen};
+use broker_types::lean::LeanMap;
 use broker_types::{TopicIdPartition, TopicName};
 use checker::{Isolation, OpKind, Poll};
 use reports::text::list;
-use std::collections::BTreeMap;
 
 impl Feed {
     /// The application's fetches of the input.
@@ -25,7 +25,7 @@ impl Feed {
     /// Why no copy may have arrived.
     pub(in crate::outside) fn hint(&self, seen: &Seen<'_>, activity: &Activity) -> Option<String> {
         let (Feed { input, outputs, .. }, output) = (self, self.output());
-        let mut firsts = BTreeMap::<TopicIdPartition, &Poll>::new();
+        let mut firsts = LeanMap::<TopicIdPartition, &Poll>::new();
         self.polls(seen).for_each(|poll| _ = firsts.entry(poll.partition).or_insert(poll));
         let is_at_end =
             |poll: &&Poll| poll.position > self.first_offset() && Some(poll.position) == poll.high_watermark;

@@ -2,12 +2,12 @@
 
 use crate::outside::Feed;
 use crate::outside::Seen;
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{ErrorCode, Offset, TopicIdPartition};
 use checker::{Acks, Context, Isolation, Op, OpKind, Outcome, Send, ValueId};
 use reports::text::moment;
 use scenarios_runner::recorder::wire::key_id;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The most keys in the evidence, and the most sends of each.
@@ -31,7 +31,7 @@ pub(super) struct KeyTrace<'a> {
     /// Each with whether its transaction, if any, committed.
     sends: Vec<(&'a Op, &'a Send, bool)>,
     /// What the final reads with read_committed found, and what cleanup had removed before.
-    pub(super) found: BTreeMap<(TopicIdPartition, Offset), ValueId>,
+    pub(super) found: LeanMap<(TopicIdPartition, Offset), ValueId>,
 }
 
 impl KeyTrace<'_> {
@@ -41,7 +41,7 @@ impl KeyTrace<'_> {
             .sends
             .iter()
             .filter(|(op, send, counts)| *counts && op.outcome == Outcome::Ok && send.acks != Acks::None);
-        let read: BTreeSet<ValueId> = self.found.values().copied().lean_collect();
+        let read: LeanSet<ValueId> = self.found.values().copied().collect();
         for (_, send, _) in acknowledged.filter(|(_, send, _)| !read.contains(&send.value)) {
             let (ctx, offset) = (seen.ctx, send.offset.unwrap_or(Offset(i64::MAX)));
             let is_below = |limits: &BTreeMap<TopicIdPartition, Offset>| {
@@ -63,7 +63,7 @@ impl KeyTrace<'_> {
 
     /// Pairs the values of its records with those of its copies, both in order.
     fn compare(&mut self, wanted: &[Option<u64>], copies: &[Option<u64>]) {
-        let mut left = BTreeMap::<Option<u64>, usize>::new();
+        let mut left = LeanMap::<Option<u64>, usize>::new();
         copies.iter().for_each(|value| *left.entry(*value).or_default() += 1);
         for (index, value) in self.records.iter().zip(wanted) {
             match left.get_mut(value) {
@@ -89,7 +89,7 @@ impl KeyTrace<'_> {
 
     /// Whether the cluster stored one send twice.
     pub(super) fn was_stored_twice(&self) -> bool {
-        self.found.values().lean_collect::<BTreeSet<_>>().len() < self.found.len()
+        self.found.values().collect::<LeanSet<_>>().len() < self.found.len()
     }
 
     pub(super) fn describe(&self, key: &[u8], ctx: &Context) -> String {
@@ -142,13 +142,13 @@ impl Feed {
     }
 
     /// The trace of each key that was sent to the output.
-    fn sent<'a>(&self, &Seen { history, ctx, .. }: &Seen<'a>) -> BTreeMap<u64, KeyTrace<'a>> {
+    fn sent<'a>(&self, &Seen { history, ctx, .. }: &Seen<'a>) -> LeanMap<u64, KeyTrace<'a>> {
         let is_output = |partition: TopicIdPartition| {
             ctx.topics.get(&partition.topic).is_some_and(|name| self.outputs.contains(name))
         };
-        let (mut traces, mut keys) = (BTreeMap::<u64, KeyTrace<'a>>::new(), BTreeMap::new());
+        let (mut traces, mut keys) = (LeanMap::<u64, KeyTrace<'a>>::new(), LeanMap::new());
         // The key and the index of each send in a session's open transaction.
-        let mut open = BTreeMap::new();
+        let mut open = LeanMap::new();
         for op in &history.ops {
             match &op.kind {
                 OpKind::Begin => drop(open.insert(op.session, Vec::new())),

@@ -2,7 +2,7 @@
 
 use crate::outside::member::{Member, Role};
 use broker_env::Connection;
-use std::collections::BTreeSet;
+use broker_types::lean::LeanSet;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -10,7 +10,7 @@ pub(super) struct Directory {
     pub(super) members: Vec<Member>,
     pub(super) addresses: Vec<Ipv4Addr>,
     /// The index and the port of each listener.
-    listeners: Mutex<BTreeSet<(usize, u16)>>,
+    listeners: Mutex<LeanSet<(usize, u16)>>,
     /// The number of the latest connection that each member has got.
     connections: Mutex<Vec<u64>>,
 }
@@ -25,7 +25,7 @@ impl Directory {
         }
     }
 
-    pub(super) fn listeners(&self) -> MutexGuard<'_, BTreeSet<(usize, u16)>> {
+    pub(super) fn listeners(&self) -> MutexGuard<'_, LeanSet<(usize, u16)>> {
         self.listeners.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -43,7 +43,7 @@ impl Directory {
         let hosts = (0..self.members.len())
             .filter(|index| *index != own)
             .map(|index| (&self.members[index].name, self.addresses[index]));
-        let all: BTreeSet<_> =
+        let all: LeanSet<_> =
             hosts.chain((0..self.members.len()).filter_map(|index| self.shared_address(index))).collect();
         all.into_iter().map(|(name, address)| (name.clone(), address)).collect()
     }

@@ -7,6 +7,7 @@ use super::{Mailbox, Role};
 use crate::outside::{MAX_CHECK_OUTPUT, Outside};
 use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::NodeId;
+use broker_types::lean::LeanMap;
 use scenarios_runner::cluster::mailbox::{Interference, OUTSIDE_PORT};
 use scenarios_runner::cluster::node_name;
 use scenarios_runner::cluster::threads::AgentLink;
@@ -14,7 +15,6 @@ use scenarios_runner::recorder::moment;
 use scenarios_runner::workload::Scene;
 use sim::{DiskFault, Fault, HostId, World};
 use sim_guest::{Delays, End, Limit, Notice, Program};
-use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
@@ -61,7 +61,7 @@ pub(super) struct Process {
     pub(super) host: HostId,
     pub(super) env: SharedEnv,
     /// The broker behind each port of the loopback interface.
-    pub(super) brokers: BTreeMap<u16, NodeId>,
+    pub(super) brokers: LeanMap<u16, NodeId>,
     pub(super) directory: Arc<Directory>,
     pub(super) outside: Arc<Outside>,
     pub(super) scene: Scene,

@@ -32,6 +32,7 @@ use super::{Exit, Order, Output};
 use broker_env::Connection;
 use broker_security::{Gate, TestListener};
 use broker_types::NodeId;
+use broker_types::lean::LeanMap;
 use broker_wire::Listener;
 use bytes::Bytes;
 use directory::Directory;
@@ -40,7 +41,6 @@ use setup::Prepared;
 use sim::{HostId, SimTime};
 use sim_guest::{End, Failure, Program};
 use socket::{Dial, Socket};
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Waker};
@@ -115,7 +115,7 @@ pub(super) struct Guests {
     directory: Arc<Directory>,
     authenticator: Arc<Authenticator>,
     mailbox: Mailbox,
-    sockets: BTreeMap<u64, Socket>,
+    sockets: LeanMap<u64, Socket>,
     last_id: u64,
     machine: scenarios_machine::Machine,
 }
@@ -157,7 +157,7 @@ impl Guests {
             directory: Arc::new(directory),
             authenticator: Arc::new(authenticator),
             mailbox: Mailbox::default(),
-            sockets: BTreeMap::new(),
+            sockets: LeanMap::new(),
             last_id: 0,
             machine: application.machine.clone(),
         })

@@ -4,9 +4,9 @@ use super::directory::Directory;
 use super::{Application, RUNS, Role};
 use crate::outside::{ASSERTIONS, Feed};
 use broker_security::TestListener;
+use broker_types::lean::LeanMap;
 use sim::{HostId, World};
 use sim_guest::{DiskContent, Program};
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::Path;
 
@@ -57,10 +57,10 @@ pub(super) fn program(
     }
 
     // A member's own options for a runtime follow the pins, like those of the user's shell.
-    let given: BTreeMap<OsString, OsString> =
+    let given: LeanMap<OsString, OsString> =
         member.environment.iter().map(|(name, value)| (name.into(), value.into())).collect();
     let pinned = sim_guest::environment(given.clone()).into_iter().filter(|(name, _)| given.contains_key(name));
-    let mut environment: BTreeMap<_, _> = application.environment.iter().cloned().collect();
+    let mut environment: LeanMap<_, _> = application.environment.iter().cloned().collect();
     environment.extend(
         given.clone().into_iter().chain(pinned).chain(own.into_iter().map(|(name, value)| (name.into(), value.into()))),
     );

@@ -9,11 +9,12 @@ use super::{Application, READY_TIME, WARMING_UP, system};
 use crate::outside::Exit;
 use crate::outside::notices::Notices;
 use broker_env::{Completion, Connection};
+use broker_types::lean::LeanMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sim::{HostId, World};
 use sim_guest::{DiskContent, End, Notice};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io::{self, Write};
 use std::net::SocketAddrV4;
@@ -94,8 +95,8 @@ struct State {
     /// The members whose setup has ended.
     done: BTreeSet<usize>,
     /// The processes that run, and how the last one of each member has ended.
-    running: BTreeMap<usize, Signals>,
-    ends: BTreeMap<usize, End>,
+    running: LeanMap<usize, Signals>,
+    ends: LeanMap<usize, End>,
 }
 
 struct Site {

@@ -1,9 +1,9 @@
 //! Reads the file of `--system`. Its errors quote no line, because a line can have a password.
 
 use crate::outside::member::{Member, Role, in_shell};
+use broker_types::lean::{LeanMap, LeanSet};
 use scenarios_file::MAX_INSTANCES;
 use serde::Deserialize;
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::num::{NonZeroU16, NonZeroU32};
 use std::path::Path;
@@ -18,7 +18,7 @@ const RESERVED: [&str; 7] = ["admin", "application", "broker", "check", "clients
 #[serde(deny_unknown_fields)]
 struct File {
     #[serde(default)]
-    service: BTreeMap<Spanned<String>, Service>,
+    service: LeanMap<Spanned<String>, Service>,
     check: Option<Check>,
 }
 
@@ -70,7 +70,7 @@ fn parse(text: &str) -> Result<Vec<Member>, String> {
             text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
         format!("line {line}: {}", error.message())
     })?;
-    let in_order: BTreeMap<usize, _> =
+    let in_order: LeanMap<usize, _> =
         file.service.iter().map(|(name, service)| (name.span().start, (name.get_ref(), service))).collect();
     let services: Vec<(&String, &Service)> = in_order.into_values().collect();
     let hosts: u64 = services.iter().map(|(_, service)| u64::from(service.count())).sum();
@@ -179,7 +179,7 @@ fn variables(given: Option<&Value>) -> Result<Vec<(String, String)>, String> {
 /// # Errors
 /// A sentence that names a circle.
 pub(super) fn starting_order(members: &[Member]) -> Result<Vec<usize>, String> {
-    let (mut order, mut left) = (Vec::new(), BTreeSet::from_iter(0..members.len()));
+    let (mut order, mut left) = (Vec::new(), LeanSet::from_iter(0..members.len()));
     while let Some(first) = left.first() {
         let mut path = vec![*first];
         while let Some(next) = members[path[path.len() - 1]].after.iter().find(|index| left.contains(index)) {

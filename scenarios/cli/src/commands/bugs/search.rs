@@ -3,14 +3,13 @@
 //! Each draw runs once without a bug. That run records which planted branches it reached. For every other bug, the run would be the
 //! same, so it counts for that bug without being repeated.
 
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::planted::Bug;
 use checker::Verdict;
 use scenarios_file::Scenario;
 use scenarios_runner::run::{Options, thread_cpu};
 use scenarios_search::swarm;
 use scenarios_spec::run;
-use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -23,7 +22,7 @@ pub(crate) struct Outcome {
     pub(crate) verdict: Option<Verdict>,
     /// The check that failed first.
     pub(crate) check: Option<String>,
-    reached: BTreeSet<Bug>,
+    reached: LeanSet<Bug>,
     cpu: Duration,
 }
 
@@ -32,7 +31,7 @@ pub(crate) struct Outcome {
 pub(crate) struct Draw {
     seed: u64,
     clean: Outcome,
-    with_bugs: BTreeMap<Bug, Outcome>,
+    with_bugs: LeanMap<Bug, Outcome>,
 }
 
 /// The search for one bug, up to and including the run that found it.
@@ -56,7 +55,7 @@ pub(crate) struct Find {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Scores {
     pub(crate) draws: u64,
-    pub(crate) bugs: BTreeMap<Bug, Score>,
+    pub(crate) bugs: LeanMap<Bug, Score>,
     /// The seeds that do not pass without a bug. They count as runs, and find nothing.
     pub(crate) unusable: Vec<(u64, Outcome)>,
 }
@@ -73,7 +72,7 @@ impl Outcome {
         Outcome {
             check: failed.map(|report| reports::first_check(report).unwrap_or("violation").to_owned()),
             verdict: report.map(|report| report.verdict),
-            reached: Bug::ALL.iter().copied().filter(|bug| options.status.reached.contains(*bug)).lean_collect(),
+            reached: Bug::ALL.iter().copied().filter(|bug| options.status.reached.contains(*bug)).collect(),
             cpu: thread_cpu().saturating_sub(start) + options.status.world_cpu(),
         }
     }
@@ -93,7 +92,7 @@ impl Draw {
     fn new(seed: u64, bugs: &[Bug], run: impl Fn(Option<Bug>) -> Outcome) -> Self {
         let clean = run(None);
         let reached = bugs.iter().filter(|bug| clean.has_passed() && clean.reached.contains(bug));
-        let with_bugs = reached.map(|bug| (*bug, run(Some(*bug)))).lean_collect();
+        let with_bugs = reached.map(|bug| (*bug, run(Some(*bug)))).collect();
         Draw { seed, clean, with_bugs }
     }
 }
@@ -107,9 +106,8 @@ impl Scores {
         draw: impl Fn(u64, &[Bug]) -> Option<Draw> + Sync,
         report: impl Fn(&Scores) + Sync,
     ) -> Scores {
-        let scores =
-            Scores { bugs: bugs.iter().map(|bug| (*bug, Score::default())).lean_collect(), ..Scores::default() };
-        let (shared, next) = (Mutex::new((scores, BTreeMap::new())), AtomicU64::new(0));
+        let scores = Scores { bugs: bugs.iter().map(|bug| (*bug, Score::default())).collect(), ..Scores::default() };
+        let (shared, next) = (Mutex::new((scores, LeanMap::new())), AtomicU64::new(0));
         let lock = || shared.lock().unwrap_or_else(PoisonError::into_inner);
         let work = || {
             loop {
@@ -174,7 +172,7 @@ mod tests {
         Outcome {
             verdict: Some(verdict),
             check: (verdict == Verdict::Violation).then(|| "lost-write".to_owned()),
-            reached: if seed == 0 { BTreeSet::new() } else { [Bug::R01, Bug::K02].into() },
+            reached: if seed == 0 { LeanSet::new() } else { [Bug::R01, Bug::K02].into() },
             cpu: Duration::from_secs(if bug.is_some() { 10 } else { 1 }),
         }
     }

@@ -1,5 +1,6 @@
 //! Watches one run from outside. It has no task and no timer in the world, because those would change the order of events.
 
+use broker_types::lean::LeanMap;
 use reports::text::{counted, moment};
 use scenarios_application::outside::guests::Application;
 use scenarios_machine::Inspectors;
@@ -9,7 +10,6 @@ use scenarios_runner::recorder::START;
 use scenarios_runner::run::Observer;
 use sim::{SimTime, World};
 use sim_guest::{End, Inspector, Visit};
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -123,7 +123,7 @@ pub(super) struct State {
     /// While the run goes on.
     pub(super) run: Option<(World, Arc<Shared>)>,
     /// The task of each host's guest.
-    pub(super) wakers: BTreeMap<String, Waker>,
+    pub(super) wakers: LeanMap<String, Waker>,
 }
 
 impl State {

@@ -1,6 +1,7 @@
 //! The replay of a coordinator's records: which facts each batch has, and the state after it.
 
 use super::log_files::{BATCH_BYTES, marker};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{
     CoordinatorFact, GroupChanged, MemberChanged, MemberGone, OffsetCommitted, StoredOffset, TransactionChanged,
 };
@@ -12,7 +13,6 @@ use broker_wire::consumer_protocol::ConsumerProtocolAssignment;
 use broker_wire::record_batch::{Record, RecordBatch};
 use broker_wire::records::groups::{GroupMetadataValue, GroupRecord, MemberState, OwnedPartitions};
 use broker_wire::records::transactions::TransactionRecord;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The state of a member that has all its tasks (KIP-1071).
 const STABLE_STREAMS_MEMBER: i8 = 1;
@@ -38,7 +38,7 @@ struct Group {
     epoch: i32,
     /// The epoch of the target assignment.
     assigned_in: i32,
-    members: BTreeMap<MemberId, Member>,
+    members: LeanMap<MemberId, Member>,
 }
 
 impl Group {
@@ -76,10 +76,10 @@ impl Group {
 
 #[derive(Default)]
 pub(super) struct CoordinatorLog {
-    groups: BTreeMap<GroupId, Group>,
-    pub(super) transactions: BTreeMap<TransactionalId, TransactionChanged>,
+    groups: LeanMap<GroupId, Group>,
+    pub(super) transactions: LeanMap<TransactionalId, TransactionChanged>,
     /// The commits in open transactions.
-    pending: BTreeMap<ProducerId, Vec<CoordinatorFact>>,
+    pending: LeanMap<ProducerId, Vec<CoordinatorFact>>,
 }
 
 /// The replay of one batch.
@@ -90,7 +90,7 @@ struct Replay<'a> {
     /// Of the batch's transaction.
     producer: Option<ProducerId>,
     facts: Vec<CoordinatorFact>,
-    changed: BTreeSet<GroupId>,
+    changed: LeanSet<GroupId>,
 }
 
 fn of_topic(topic: Option<TopicId>, partitions: &[i32]) -> impl Iterator<Item = TopicIdPartition> {
@@ -116,7 +116,7 @@ impl CoordinatorLog {
             return [vec![CoordinatorFact::Marker { producer, commit: marker.commit }], commits].concat();
         }
 
-        let mut replay = Replay { log: self, epoch, topic_id, producer, facts: Vec::new(), changed: BTreeSet::new() };
+        let mut replay = Replay { log: self, epoch, topic_id, producer, facts: Vec::new(), changed: LeanSet::new() };
         for record in batch.records(BATCH_BYTES).into_iter().flatten().flatten() {
             if kind == CoordinatorKind::Group {
                 replay.group_record(record)
@@ -261,7 +261,7 @@ impl Replay<'_> {
 
     fn remove_members(&mut self, name: &GroupId, is_gone: impl Fn(&MemberId) -> bool) {
         let Some(group) = self.log.groups.get_mut(name) else { return };
-        let gone = group.members.extract_if(.., |id, _| is_gone(id));
+        let gone = group.members.extract_if(|id, _| is_gone(id));
         self.facts
             .extend(gone.map(|(member, _)| CoordinatorFact::MemberGone(MemberGone { group: name.clone(), member })));
         self.changed.insert(name.clone());

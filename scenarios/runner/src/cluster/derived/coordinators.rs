@@ -6,6 +6,7 @@ use super::Deriver;
 use super::coordinator_log::{CoordinatorLog, transactional_id};
 use super::replicas::{Key, Role};
 use crate::cluster::probes::Probe;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{
     CoordinatorFact, CoordinatorLoaded, CoordinatorRestored, CoordinatorUnloaded, CoordinatorWrote, OffsetCommitted,
     TransactionChanged,
@@ -15,13 +16,13 @@ use broker_types::{
 };
 use broker_wire::messages::streams::StreamsGroupHeartbeatRequest;
 use broker_wire::record_batch::RecordBatch;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 #[derive(Default)]
 pub(super) struct Coordinators {
     /// The committed records of each partition, and up to where they were read.
-    committed: BTreeMap<TopicIdPartition, (CoordinatorLog, Offset)>,
-    serving: BTreeMap<Key, Serving>,
+    committed: LeanMap<TopicIdPartition, (CoordinatorLog, Offset)>,
+    serving: LeanMap<Key, Serving>,
 }
 
 /// A coordinator that a probe has reported as loaded.
@@ -31,7 +32,7 @@ struct Serving {
     /// The facts of its batches above the high watermark, each with its end.
     uncommitted: VecDeque<(Offset, Vec<CoordinatorFact>)>,
     /// The transactional ids whose last record has not taken effect, each with its state before that.
-    unapplied: BTreeMap<TransactionalId, Option<TransactionChanged>>,
+    unapplied: LeanMap<TransactionalId, Option<TransactionChanged>>,
 }
 
 impl Coordinators {
@@ -102,7 +103,7 @@ impl Deriver {
         uncommitted.iter_mut().for_each(|(_, facts)| facts.retain(|fact| matches!(fact, CoordinatorFact::Commit(_))));
         self.coordinators
             .serving
-            .insert(key.clone(), Serving { epoch: leader_epoch, log, uncommitted, unapplied: BTreeMap::new() });
+            .insert(key.clone(), Serving { epoch: leader_epoch, log, uncommitted, unapplied: LeanMap::new() });
         self.report_committed(key.0, leader_epoch, &state);
     }
 
@@ -162,7 +163,7 @@ impl Deriver {
             // A report has no tabs or ends of lines.
             let (id, _) = own
                 .unapplied
-                .extract_if(.., |known, _| known.as_str().replace(['\t', '\n'], " ").trim_end() == id)
+                .extract_if(|known, _| known.as_str().replace(['\t', '\n'], " ").trim_end() == id)
                 .next()?;
             own.log.transactions.get(&id).cloned()
         })?;

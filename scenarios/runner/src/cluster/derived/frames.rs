@@ -1,10 +1,11 @@
 //! Puts the requests to nodes, and their responses, together from the bytes in the network.
 
 use super::{Inbox, Note};
+use broker_types::lean::LeanMap;
 use broker_wire::{ApiKey, Listener, Request, Response, decode_request, decode_response, next_frame};
 use bytes::{Buf, Bytes, BytesMut};
 use sim::{ConnectionId, HostId, Sent};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// A connection with a longer frame is not followed any more.
@@ -44,7 +45,7 @@ struct Stream {
 
 pub(in crate::cluster) struct Streams {
     inbox: Inbox,
-    all: BTreeMap<ConnectionId, Stream>,
+    all: LeanMap<ConnectionId, Stream>,
 }
 
 fn call(frame: Bytes) -> Option<Call> {
@@ -65,7 +66,7 @@ fn call(frame: Bytes) -> Option<Call> {
 
 impl Streams {
     pub(in crate::cluster) fn new(inbox: Inbox) -> Self {
-        Streams { inbox, all: BTreeMap::new() }
+        Streams { inbox, all: LeanMap::new() }
     }
 
     pub(in crate::cluster) fn add(&mut self, sent: &Sent<'_>) {

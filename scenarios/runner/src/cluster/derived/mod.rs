@@ -30,12 +30,13 @@ pub(crate) use unseen::{UNSEEN_RULES, is_seen};
 use super::probes::Probe;
 use super::{Cluster, Shared, WorldObserver};
 use broker_core::metadata::MetadataImage;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
 use frames::Message;
 use log_files::Log;
 use replicas::Replica;
 use sim::{ConnectionId, HostId, Incarnation, World};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 
@@ -80,14 +81,14 @@ impl Inbox {
 struct Process {
     incarnation: Incarnation,
     /// The logs that it has not used yet, by the name of their folder, with the size of their files at its start.
-    unopened: BTreeMap<String, (Log, u64)>,
+    unopened: LeanMap<String, (Log, u64)>,
     /// The newest quorum epoch in its messages.
     quorum_epoch: Option<LeaderEpoch>,
     /// Before that, Apache Kafka takes the roles of its former process, but accepts no connection.
     is_registered: bool,
     /// By the name of their folder.
-    probed: BTreeMap<String, probed::ProbedLog>,
-    failed_directories: BTreeSet<u32>,
+    probed: LeanMap<String, probed::ProbedLog>,
+    failed_directories: LeanSet<u32>,
 }
 
 struct Deriver {
@@ -96,23 +97,23 @@ struct Deriver {
     hosts: BTreeMap<NodeId, HostId>,
     voters: Arc<[(NodeId, HostId)]>,
     log_dirs: u32,
-    processes: BTreeMap<NodeId, Process>,
+    processes: LeanMap<NodeId, Process>,
     /// By the name of their folder.
-    replicas: BTreeMap<(NodeId, String), Replica>,
+    replicas: LeanMap<(NodeId, String), Replica>,
     /// The committed metadata, and where it ends in the log.
     image: MetadataImage,
     replayed: Offset,
     /// The names of deleted topics that had their own retention.
-    had_retention: BTreeSet<broker_types::TopicName>,
-    quorum_leaders: BTreeSet<(LeaderEpoch, NodeId)>,
+    had_retention: LeanSet<broker_types::TopicName>,
+    quorum_leaders: LeanSet<(LeaderEpoch, NodeId)>,
     /// The highest high watermark that each partition has shown.
     committed: BTreeMap<TopicIdPartition, Offset>,
     /// The newest leader epoch of each partition.
-    epochs: BTreeMap<TopicIdPartition, LeaderEpoch>,
+    epochs: LeanMap<TopicIdPartition, LeaderEpoch>,
     /// The registered leader of each epoch, until it has begun to lead.
-    elected: BTreeMap<(TopicIdPartition, LeaderEpoch), NodeId>,
+    elected: LeanMap<(TopicIdPartition, LeaderEpoch), NodeId>,
     /// The high watermarks in the last response to a follower. Its next request shows that it has taken them over.
-    sent_watermarks: BTreeMap<ConnectionId, Vec<(TopicIdPartition, Offset)>>,
+    sent_watermarks: LeanMap<ConnectionId, Vec<(TopicIdPartition, Offset)>>,
     coordinators: coordinators::Coordinators,
 }
 
@@ -138,16 +139,16 @@ pub(crate) fn watch(
         hosts: cluster.hosts.clone(),
         voters: cluster.voters.iter().map(|node| (*node, cluster.hosts[node])).collect(),
         log_dirs: file.log_dirs,
-        processes: BTreeMap::new(),
-        replicas: BTreeMap::new(),
+        processes: LeanMap::new(),
+        replicas: LeanMap::new(),
         image: MetadataImage::new(),
         replayed: Offset::ZERO,
-        had_retention: BTreeSet::new(),
-        quorum_leaders: BTreeSet::new(),
+        had_retention: LeanSet::new(),
+        quorum_leaders: LeanSet::new(),
         committed: BTreeMap::new(),
-        epochs: BTreeMap::new(),
-        elected: BTreeMap::new(),
-        sent_watermarks: BTreeMap::new(),
+        epochs: LeanMap::new(),
+        elected: LeanMap::new(),
+        sent_watermarks: LeanMap::new(),
         coordinators: coordinators::Coordinators::default(),
     };
     async move {
@@ -178,7 +179,7 @@ impl Deriver {
         let host = *self.hosts.get(&node)?;
         let incarnation = self.world.incarnation(host).filter(|_| self.world.is_up(host))?;
         if self.processes.get(&node).is_none_or(|known| known.incarnation != incarnation) {
-            let (disk, mut unopened) = (self.world.disk_snapshot(host), BTreeMap::<_, (Log, u64)>::new());
+            let (disk, mut unopened) = (self.world.disk_snapshot(host), LeanMap::<_, (Log, u64)>::new());
             for (path, bytes) in disk.files().filter(|(path, _)| path.strip_suffix(".log").is_some()) {
                 let folder = path.rsplit_once('/').unwrap_or_default().0;
                 let (log, size) = unopened.entry(folder.rsplit('/').next().unwrap_or_default().to_owned()).or_default();
@@ -195,8 +196,8 @@ impl Deriver {
                     unopened,
                     quorum_epoch: None,
                     is_registered: false,
-                    probed: BTreeMap::new(),
-                    failed_directories: BTreeSet::new(),
+                    probed: LeanMap::new(),
+                    failed_directories: LeanSet::new(),
                 },
             );
             self.replicas.iter_mut().filter(|((of, _), _)| *of == node).for_each(|(_, replica)| replica.close());

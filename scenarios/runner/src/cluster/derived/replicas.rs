@@ -6,6 +6,7 @@ use crate::cluster::log_dir;
 use crate::cluster::probes::Probe;
 use crate::cluster::removals::stored;
 use crate::recorder::moment;
+use broker_types::lean::LeanMap;
 use broker_types::observation::{
     Appended, BecameLeader, Cleaned, Decided, Expired, HighWatermark, LogLoaded, LogStart, ReplicaPlaced,
     ReplicaRemoved, TransactionMarker, Truncated,
@@ -14,9 +15,9 @@ use broker_types::{
     CoordinatorKind, LeaderEpoch, NodeId, Offset, ProducerStamp, ReplicaRole, TopicIdPartition, TopicName, Uuid,
 };
 use broker_wire::record_batch::RecordBatch;
+use std::collections::BTreeSet;
 
 use sim::DiskSnapshot;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A node, and the name of a folder in one of its log directories.
 pub(super) type Key = (NodeId, String);
@@ -42,7 +43,7 @@ pub(super) struct Replica {
     pub(super) role: Role,
     /// While it leads: where its epoch starts, and up to where each follower has shown that it has this log.
     pub(super) epoch_start: Offset,
-    pub(super) copied: BTreeMap<NodeId, Offset>,
+    pub(super) copied: LeanMap<NodeId, Offset>,
     /// The followers outside the ISR that have fetched, or were unfenced, since the last change of the partition that added no member.
     pub(super) fetching: BTreeSet<NodeId>,
     /// A truncation has ended in a gap of compaction, between `end` and this offset. The files do not show where.
@@ -65,7 +66,7 @@ impl Replica {
             high_watermark: Offset::ZERO,
             role: Role::None,
             epoch_start: Offset::ZERO,
-            copied: BTreeMap::new(),
+            copied: LeanMap::new(),
             fetching: BTreeSet::new(),
             gap_end: None,
             is_cleaned: false,

@@ -2,10 +2,9 @@
 
 use super::{ATTEMPT, CHANGING, Effect, Operator};
 use crate::cluster::{PartitionView, View};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::LeanMap;
 use broker_types::{NodeId, TopicPartition};
 use sim::HostId;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 /// A partition loses a replica without a replacement only if this many remain.
@@ -20,10 +19,10 @@ enum Phase {
 
 /// The brokers that are leaving or have left. A removal stops when its entry is gone.
 #[derive(Clone, Default)]
-pub(in crate::faults) struct Departures(Arc<Mutex<BTreeMap<NodeId, Phase>>>);
+pub(in crate::faults) struct Departures(Arc<Mutex<LeanMap<NodeId, Phase>>>);
 
 impl Departures {
-    fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<NodeId, Phase>) -> T) -> T {
+    fn with<T>(&self, act: impl FnOnce(&mut LeanMap<NodeId, Phase>) -> T) -> T {
         act(&mut self.0.lock().expect("one thread a world"))
     }
 
@@ -38,7 +37,7 @@ impl Departures {
     }
 
     pub(in crate::faults) fn end_all(&self) {
-        self.with(BTreeMap::clear);
+        self.with(LeanMap::clear);
     }
 
     pub(in crate::faults) fn is_out(&self, node: NodeId) -> bool {
@@ -53,7 +52,7 @@ impl Departures {
 /// The replicas of a partition without the brokers that leave. The spare with the fewest replicas takes each place.
 fn replacement(
     state: &PartitionView,
-    loads: &mut BTreeMap<NodeId, usize>,
+    loads: &mut LeanMap<NodeId, usize>,
     leaves: impl Fn(NodeId) -> bool,
 ) -> Vec<NodeId> {
     let [_, removing] = &state.moving;
@@ -75,7 +74,7 @@ impl Operator {
         let hosted = |node: NodeId| view.partitions.iter().filter(move |(_, state)| state.replicas.contains(&node));
         hosted(node).next()?;
         let staying = view.unfenced.keys().copied().filter(|other| !self.departures.has(*other));
-        let mut loads = staying.map(|other| (other, hosted(other).count())).lean_collect();
+        let mut loads = staying.map(|other| (other, hosted(other).count())).collect();
         let waiting = hosted(node).filter(|(_, state)| !state.moving[1].contains(&node));
         let moves = waiting.filter_map(|(id, state)| {
             let partition = TopicPartition::new(view.names.get(&id.topic)?.as_str(), id.partition);

@@ -1,13 +1,13 @@
 //! Requests about topics and their settings. Their checks need every change, so what can change unseen is left out.
 
 use super::{Origin, Pending, Wire, id_of_name};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{ErrorCode, TopicId};
 use broker_wire::messages::convert::{from_error_code, from_uuid};
 use broker_wire::messages::{DescribeConfigsResponse, IncrementalAlterConfigsRequest};
 use broker_wire::{Request, Response};
 use checker::{ConfigAsk, ConfigRequest, OpKind, Outcome, SimTime, TopicAsk, TopicRequest};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Kafka's numbers for the resource type of a topic, for the operation that sets a value, and for a topic's own value.
 const TOPIC: i8 = 2;
@@ -17,11 +17,11 @@ const OWN_VALUE: i8 = 1;
 #[derive(Default)]
 pub(super) struct Admin {
     /// Topics that may have been created or deleted in a way that a history has no operation for.
-    unfollowed: BTreeSet<TopicId>,
+    unfollowed: LeanSet<TopicId>,
     /// The same for the settings of topics: one key, or all.
-    unfollowed_keys: BTreeSet<(String, Option<String>)>,
+    unfollowed_keys: LeanSet<(String, Option<String>)>,
     /// The resources and keys that a request has set.
-    set: BTreeSet<(String, String)>,
+    set: LeanSet<(String, String)>,
     /// A request has changed the settings of a broker, which are the defaults of topics.
     has_new_defaults: bool,
 }
@@ -32,7 +32,7 @@ impl Admin {
         &self,
         kind: &OpKind,
         names: &BTreeMap<TopicId, String>,
-        repeated: &BTreeSet<&String>,
+        repeated: &LeanSet<&String>,
     ) -> bool {
         match kind {
             OpKind::Topic(request) => {
@@ -132,23 +132,21 @@ impl Wire {
     }
 
     pub(super) fn administered(&mut self, pending: &Pending, at: SimTime, response: Option<&Response>) {
-        let errors: BTreeMap<String, i16> = match response {
+        let errors: LeanMap<String, i16> = match response {
             Some(Response::CreateTopics(body)) => {
-                body.topics.iter().map(|one| (one.name.to_string(), one.error_code)).lean_collect()
+                body.topics.iter().map(|one| (one.name.to_string(), one.error_code)).collect()
             }
-            Some(Response::DeleteTopics(body)) => body
-                .responses
-                .iter()
-                .filter_map(|one| Some((one.name.as_ref()?.to_string(), one.error_code)))
-                .lean_collect(),
+            Some(Response::DeleteTopics(body)) => {
+                body.responses.iter().filter_map(|one| Some((one.name.as_ref()?.to_string(), one.error_code))).collect()
+            }
             Some(Response::CreatePartitions(body)) => {
-                body.results.iter().map(|one| (one.name.to_string(), one.error_code)).lean_collect()
+                body.results.iter().map(|one| (one.name.to_string(), one.error_code)).collect()
             }
             Some(Response::IncrementalAlterConfigs(body)) => {
                 let topics = body.responses.iter().filter(|one| one.resource_type == TOPIC);
-                topics.map(|one| (resource(&one.resource_name), one.error_code)).lean_collect()
+                topics.map(|one| (resource(&one.resource_name), one.error_code)).collect()
             }
-            _ => BTreeMap::new(),
+            _ => LeanMap::new(),
         };
         for index in &pending.entries {
             let op = &mut self.ops[*index];
@@ -173,8 +171,8 @@ impl Wire {
     pub(super) fn note_automatic_topics(&mut self, pending: &Pending, response: Option<&Response>) {
         let Request::Metadata(request) = &pending.request else { return };
         let found = if let Some(Response::Metadata(body)) = response { &body.topics[..] } else { &[] };
-        let found: BTreeSet<_> =
-            found.iter().filter(|one| one.error_code == 0).filter_map(|one| one.name.as_ref()).lean_collect();
+        let found: LeanSet<_> =
+            found.iter().filter(|one| one.error_code == 0).filter_map(|one| one.name.as_ref()).collect();
         let asked = request.topics.iter().flatten().filter_map(|one| one.name.as_ref());
         let missing = asked.filter(|name| request.allow_auto_topic_creation && !found.contains(name));
         self.admin.unfollowed.extend(missing.map(|name| id_of_name(name)));

@@ -2,21 +2,20 @@
 
 use super::produce::{Digests, Stamp, stamp};
 use super::{MAX_BATCH_BYTES, Origin, Pending, Wire};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 use broker_wire::messages::convert::{from_broker_id, from_leader_epoch, from_offset, from_optional_uuid};
 use broker_wire::messages::fetch_response::PartitionData;
 use broker_wire::messages::{FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse, MetadataResponse};
 use broker_wire::record_batch::{TimestampType, split_fetched_batches};
 use checker::{Isolation, MetadataRead, OpKind, PartitionRead, Poll, Read, SimTime, TailRead};
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// The timestamp of ListOffsets that asks for the end of a log.
 const LATEST: i64 = -1;
 
 /// The fetch offset and the leader epoch of each partition.
-pub(super) type Positions = BTreeMap<TopicIdPartition, (Offset, Option<LeaderEpoch>)>;
+pub(super) type Positions = LeanMap<TopicIdPartition, (Offset, Option<LeaderEpoch>)>;
 
 /// A batch in a poll, whose values are not known yet.
 pub(super) struct Fetched {
@@ -35,9 +34,9 @@ pub(super) struct Reads {
     pub(super) batches: Vec<Fetched>,
     pub(super) records: usize,
     /// The fetch session of each connection (KIP-227).
-    sessions: BTreeMap<(u64, NodeId), Positions>,
+    sessions: LeanMap<(u64, NodeId), Positions>,
     /// The replicas that leaders have sent consumers to (KIP-392).
-    preferred: BTreeSet<(TopicIdPartition, NodeId)>,
+    preferred: LeanSet<(TopicIdPartition, NodeId)>,
 }
 
 impl Wire {
@@ -111,8 +110,8 @@ impl Wire {
     /// Adds the records that a consumer delivers to the poll that is recorded next.
     fn read(&mut self, poll: &mut Poll, data: &PartitionData) {
         let listed = data.aborted_transactions.iter().flatten().filter(|_| poll.isolation == Isolation::ReadCommitted);
-        let mut listed: BTreeSet<(i64, i64)> = listed.map(|one| (one.first_offset, one.producer_id.0)).lean_collect();
-        let mut aborting = BTreeSet::new();
+        let mut listed: LeanSet<(i64, i64)> = listed.map(|one| (one.first_offset, one.producer_id.0)).collect();
+        let mut aborting = LeanSet::new();
         // A consumer delivers nothing of a response with a wrong checksum, which a damaged disk can cause.
         let batches = split_fetched_batches(data.records.clone().unwrap_or_default()).unwrap_or_default();
         for batch in batches {
@@ -162,7 +161,7 @@ impl Wire {
         let asked = request.topics.iter().flat_map(|data| {
             data.partitions.iter().filter(|one| one.timestamp == LATEST).map(|one| (&data.name, one.partition))
         });
-        let asked: BTreeSet<_> = asked.lean_collect();
+        let asked: LeanSet<_> = asked.collect();
         for data in &response.topics {
             let topic = self.topic(None, data.name.as_str());
             for one in data.partitions.iter().filter(|one| one.error.is_none()) {

@@ -3,7 +3,7 @@
 use super::fetch::Fetched;
 use super::produce::{Batch, Sends};
 use super::{Details, Wire, id_of_name};
-use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::lean::{LeanCollect, LeanMap, LeanSet, LeanSort};
 use broker_types::{LeaderEpoch, Offset, TopicId, TopicIdPartition};
 use checker::{History, Op, OpId, OpKind, Outcome, Read, SessionId, SimTime, ValueId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -23,8 +23,8 @@ pub struct Finished {
 
 /// The real id for each id in the operations that can be judged.
 struct Topics {
-    ids: BTreeMap<TopicId, TopicId>,
-    deleted: BTreeSet<TopicId>,
+    ids: LeanMap<TopicId, TopicId>,
+    deleted: LeanSet<TopicId>,
 }
 
 impl Topics {
@@ -67,17 +67,17 @@ impl Wire {
         exists: impl Fn(TopicId) -> bool,
         end: SimTime,
     ) -> Finished {
-        let mut seen = BTreeSet::new();
-        let repeated: BTreeSet<&String> = names.values().filter(|name| !seen.insert(*name)).lean_collect();
-        let written: BTreeSet<TopicId> = self.sends.batches.iter().map(|batch| batch.partition.topic).lean_collect();
+        let mut seen = LeanSet::new();
+        let repeated: LeanSet<&String> = names.values().filter(|name| !seen.insert(*name)).collect();
+        let written: LeanSet<TopicId> = self.sends.batches.iter().map(|batch| batch.partition.topic).collect();
         let ambiguous = repeated.iter().filter(|name| written.contains(&id_of_name(name)));
         let ambiguous: BTreeSet<String> = ambiguous.map(|name| name.to_string()).lean_collect();
         // No client wrote the records of internal topics.
         let judged = names.iter().filter(|(_, name)| !ambiguous.contains(*name) && !is_internal(name));
         let named = judged.clone().filter(|(_, name)| !repeated.contains(name));
         let topics = Topics {
-            ids: judged.map(|(id, _)| (*id, *id)).chain(named.map(|(id, name)| (id_of_name(name), *id))).lean_collect(),
-            deleted: names.keys().copied().filter(|id| !exists(*id)).lean_collect(),
+            ids: judged.map(|(id, _)| (*id, *id)).chain(named.map(|(id, name)| (id_of_name(name), *id))).collect(),
+            deleted: names.keys().copied().filter(|id| !exists(*id)).collect(),
         };
         let mut details = Details { texts: self.texts.take().unwrap_or_default(), ..Details::default() };
         for batch in &self.sends.batches {
@@ -118,22 +118,22 @@ type Content = (TopicIdPartition, usize, u64);
 struct Matcher<'a> {
     batches: &'a [Batch],
     topics: &'a Topics,
-    stamped: BTreeMap<(TopicIdPartition, super::produce::Stamp), Vec<usize>>,
+    stamped: LeanMap<(TopicIdPartition, super::produce::Stamp), Vec<usize>>,
     /// Batches without a producer id, by the offset in their response.
-    acked: BTreeMap<(TopicIdPartition, Offset), Vec<usize>>,
+    acked: LeanMap<(TopicIdPartition, Offset), Vec<usize>>,
     /// Those that have no offset, under both digests of each record. Rejected ones come last.
-    others: BTreeMap<Content, VecDeque<usize>>,
-    taken: BTreeSet<usize>,
+    others: LeanMap<Content, VecDeque<usize>>,
+    taken: LeanSet<usize>,
     /// What is stored where.
-    known: BTreeMap<(TopicIdPartition, Offset, Option<LeaderEpoch>), usize>,
+    known: LeanMap<(TopicIdPartition, Offset, Option<LeaderEpoch>), usize>,
 }
 
 impl<'a> Matcher<'a> {
     fn new(sends: &'a Sends, topics: &'a Topics) -> Self {
-        let (batches, taken, known) = (&sends.batches[..], BTreeSet::new(), BTreeMap::new());
-        let (stamped, acked, others) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let (batches, taken, known) = (&sends.batches[..], LeanSet::new(), LeanMap::new());
+        let (stamped, acked, others) = (LeanMap::new(), LeanMap::new(), LeanMap::new());
         let mut matcher = Matcher { batches, topics, stamped, acked, others, taken, known };
-        let mut plain: BTreeSet<usize> = (0..batches.len()).lean_collect();
+        let mut plain: LeanSet<usize> = (0..batches.len()).collect();
         for ((partition, stamp), indexes) in &sends.stamped {
             for index in indexes {
                 plain.remove(index);

@@ -1,6 +1,7 @@
 //! Assignments and offsets of groups.
 
 use super::{News, Origin, Owner, Pending, Wire};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{ErrorCode, GroupId, MemberId, TopicIdPartition};
 use broker_wire::consumer_protocol::ConsumerProtocolAssignment;
 use broker_wire::messages::{
@@ -9,16 +10,15 @@ use broker_wire::messages::{
 };
 use broker_wire::{Request, Response};
 use checker::{Assign, CommitOffsets, FetchOffsets, GroupProtocol, OpKind, Outcome, Revoke, SessionId, SimTime};
-use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub(super) struct Groups {
     /// Groups of something else than consumers, such as the workers of Kafka Connect.
-    foreign: BTreeSet<GroupId>,
+    foreign: LeanSet<GroupId>,
     /// A client has asked to delete offsets of these groups, for which a history has no operation.
-    deleted: BTreeSet<GroupId>,
+    deleted: LeanSet<GroupId>,
     /// The last assignment of each member that uses KIP-848.
-    assigned: BTreeMap<SessionId, Assign>,
+    assigned: LeanMap<SessionId, Assign>,
 }
 
 impl Groups {

@@ -15,6 +15,7 @@ mod produce;
 mod tests;
 mod transactions;
 
+use broker_types::lean::LeanMap;
 use broker_types::{
     ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicIdPartition, Uuid,
 };
@@ -135,7 +136,7 @@ pub struct Wire {
     /// `None` unless a report has to show what records contain.
     pub texts: Option<Texts>,
     ops: Vec<Op>,
-    sessions: BTreeMap<Owner, SessionId>,
+    sessions: LeanMap<Owner, SessionId>,
     /// The client of each session.
     clients: Vec<Arc<str>>,
     /// The topics that requests named, by [`id_of_name`].

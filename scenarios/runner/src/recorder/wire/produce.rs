@@ -2,13 +2,13 @@
 
 use super::{Attempts, MAX_BATCH_BYTES, News, Origin, Owner, Payload, Pending, Wire, key_id};
 use crate::recorder::digest;
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, Offset, ProducerStamp, TopicIdPartition};
 use broker_wire::Response;
 use broker_wire::messages::ProduceRequest;
 use broker_wire::messages::convert::{from_error_code, from_offset, from_optional_uuid};
 use broker_wire::record_batch::{Record, RecordBatch, split_fetched_batches};
 use checker::{Acks, OpKind, Outcome, Send, SimTime, ValueId};
-use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The most keys and values that are kept as text, and the most bytes of each.
@@ -45,9 +45,9 @@ pub(super) type Stamp = (i64, i16, Option<i32>);
 pub(super) struct Sends {
     pub(super) batches: Vec<Batch>,
     /// Indexes of the batches that have a producer id.
-    pub(super) stamped: BTreeMap<(TopicIdPartition, Stamp), Vec<usize>>,
+    pub(super) stamped: LeanMap<(TopicIdPartition, Stamp), Vec<usize>>,
     /// Indexes of the batches of a producer id that may be in the log, when one was last refused as out of order.
-    out_of_order: BTreeMap<(TopicIdPartition, i64), Vec<usize>>,
+    out_of_order: LeanMap<(TopicIdPartition, i64), Vec<usize>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -238,7 +238,7 @@ impl Wire {
     }
 
     pub(super) fn produced(&mut self, pending: &Pending, at: SimTime, response: Option<&Response>) {
-        let mut results = BTreeMap::new();
+        let mut results = LeanMap::new();
         if let Some(Response::Produce(body)) = response {
             for data in &body.responses {
                 let topic = self.topic(from_optional_uuid(data.topic_id), data.name.as_str());

@@ -1,12 +1,12 @@
 //! Producer ids and transactions. No request begins a transaction, so its first record or offset does.
 
 use super::{Attempts, News, Origin, Owner, Pending, Wire};
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, Offset, ProducerEpoch, TopicIdPartition};
 use broker_wire::Response;
 use broker_wire::messages::convert::{from_producer_epoch, from_producer_id};
 use broker_wire::messages::{EndTxnRequest, InitProducerIdRequest, InitProducerIdResponse};
 use checker::{EndTransaction, InitProducer, OpKind, ProducerIdRequest, SessionId, SimTime};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The latest transaction of a session.
@@ -21,9 +21,9 @@ struct Latest {
 
 #[derive(Default)]
 pub(super) struct Transactions {
-    latest: BTreeMap<SessionId, Latest>,
+    latest: LeanMap<SessionId, Latest>,
     /// By the index of their operation.
-    ends: BTreeMap<usize, Attempts>,
+    ends: LeanMap<usize, Attempts>,
     longest_timeout: Duration,
 }
 

@@ -2,13 +2,13 @@
 
 use super::round::{PARTITIONS, Round};
 use crate::workload::caller::{Caller, ask};
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode as E, NodeId, TopicName};
 use broker_wire::messages::convert::{from_error_code, from_uuid, text, to_topic_name, to_uuid};
 use broker_wire::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use broker_wire::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
 use broker_wire::messages::delete_topics_request::DeleteTopicState;
 use broker_wire::messages::{BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest};
-use std::collections::BTreeSet;
 
 pub(super) const TIMEOUT_MS: i32 = 5000;
 /// `max.message.bytes` of a round's topic.
@@ -61,7 +61,7 @@ pub(super) async fn create(round: &mut Round<'_>) -> Option<()> {
     )?;
     let first = round.caller.scene.shared.view(|view| view.partition(round.topic.as_str(), 0).cloned());
     let placed = first.filter(|first| first.reassigned <= 1)?.replicas;
-    round.caller.expect("the different replicas of a new partition", BTreeSet::from_iter(placed).len(), replicas)
+    round.caller.expect("the different replicas of a new partition", LeanSet::from_iter(placed).len(), replicas)
 }
 
 pub(super) async fn refusals(round: &mut Round<'_>) -> Option<()> {

@@ -1,7 +1,7 @@
 //! Queries about the groups and transactions of the other workloads.
 
 use crate::workload::caller::{Caller, ask};
-use broker_types::lean::LeanCollect;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{CoordinatorKind, ErrorCode, GroupId, TopicIdPartition, TopicPartition};
 use broker_wire::consumer_protocol::ConsumerProtocolAssignment;
 use broker_wire::messages::groups::{DescribedAssignment, DescribedConsumerGroup};
@@ -12,7 +12,7 @@ use broker_wire::messages::{
 };
 use checker::{Answer, DescribedGroup, DescribedMember, SessionId};
 use scenarios_file::GroupProtocol;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// Draws a group and one of its topics. Mostly directs the next request to its coordinator.
 fn draw_group(caller: &mut Caller) -> Option<(GroupId, String)> {
@@ -59,7 +59,7 @@ pub(super) async fn consumer_group(caller: &mut Caller) -> Option<()> {
         let topics = of.partitions.iter();
         topics
             .flat_map(|one| one.partitions.iter().map(|&partition| TopicIdPartition { topic: one.topic, partition }))
-            .lean_collect()
+            .collect()
     };
     let members = found.members.iter().map(|member| DescribedMember {
         id: member.member.clone(),
@@ -75,8 +75,8 @@ pub(super) async fn consumer_group(caller: &mut Caller) -> Option<()> {
 
 /// Members with the same subscription get equal shares: of each topic with `range`, and of all partitions with `uniform`.
 fn balance(caller: &Caller, group: &DescribedConsumerGroup) -> Option<()> {
-    let subscriptions: BTreeSet<_> =
-        group.members.iter().map(|one| (&one.subscribed_topics, &one.subscribed_regex)).lean_collect();
+    let subscriptions: LeanSet<_> =
+        group.members.iter().map(|one| (&one.subscribed_topics, &one.subscribed_regex)).collect();
     let may_lack_topics = caller.scenario.memberships().any(|(topic, _)| caller.scenario.deletes(topic));
     if &*group.state != "Stable"
         || subscriptions.len() != 1
@@ -85,7 +85,7 @@ fn balance(caller: &Caller, group: &DescribedConsumerGroup) -> Option<()> {
     {
         return None;
     }
-    let mut shares: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    let mut shares: LeanMap<_, Vec<usize>> = LeanMap::new();
     for (index, member) in group.members.iter().enumerate() {
         for one in &member.target.partitions {
             let key = (&*group.assignor == "range").then_some(one.topic);
@@ -107,7 +107,7 @@ pub(super) async fn streams_group(caller: &mut Caller) -> Option<()> {
         StreamsGroupDescribeRequest { groups: vec![group.as_str().into()], include_authorized_operations: false };
     let found = ask!(caller, StreamsGroupDescribe, body).groups.pop()?;
 
-    let mut places = BTreeSet::new();
+    let mut places = LeanSet::new();
     for member in &found.members {
         for tasks in member.assignment.active.iter().chain(&member.assignment.standby) {
             let is_once =

@@ -1,6 +1,7 @@
 //! Queries to the replicas of a partition.
 
 use crate::workload::caller::{Caller, ask};
+use broker_types::lean::LeanMap;
 use broker_types::{LeaderEpoch, Offset, TopicIdPartition, TopicName};
 use broker_wire::messages::convert::{
     from_error_code, from_leader_epoch, from_offset, to_leader_epoch, to_topic_name, to_uuid,
@@ -14,7 +15,6 @@ use broker_wire::messages::{
 };
 use broker_wire::record_batch::split_fetched_batches;
 use checker::{Answer, DescribedProducer, Found, LogAnswer, LogQuery};
-use std::collections::BTreeMap;
 
 /// How much of a log a client reads before each search.
 const PORTION: i32 = 128 << 10;
@@ -151,7 +151,7 @@ pub(super) async fn producers(caller: &mut Caller) -> Option<()> {
 
 /// The records that a client has read. Within one leader epoch, they do not change.
 #[derive(Default)]
-pub(super) struct Logs(BTreeMap<TopicIdPartition, (LeaderEpoch, Vec<Found>)>);
+pub(super) struct Logs(LeanMap<TopicIdPartition, (LeaderEpoch, Vec<Found>)>);
 
 impl Logs {
     /// Reads more of a log, and searches it for a time next to that of a record, or for the largest timestamp.

@@ -1,7 +1,7 @@
 //! The file of `--accept`: the failures that a team tolerates, one in each line.
 
+use broker_types::lean::LeanSet;
 use reports::kinds::KNOWN;
-use std::collections::BTreeSet;
 
 /// The checks that are not in the judge's registry, and the verdicts that can be unexpected.
 const OTHER_NAMES: &[&str] = &[
@@ -24,7 +24,7 @@ const OTHER_NAMES: &[&str] = &[
 
 /// Each kind or check, with the only scenario in which it is tolerated.
 #[derive(Clone, Default, Debug)]
-pub struct Accepted(BTreeSet<(Option<String>, String)>);
+pub struct Accepted(LeanSet<(Option<String>, String)>);
 
 fn check_of(kind: &str) -> &str {
     kind.split([':', ',']).next().unwrap_or(kind)
@@ -34,7 +34,7 @@ impl Accepted {
     /// # Errors
     /// The first line that names no check and no known bug.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let mut all = BTreeSet::new();
+        let mut all = LeanSet::new();
         for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").split(['\n', '\r'])) {
             let line = line.split_whitespace().collect::<Vec<_>>().join(" ");
             if line.is_empty() || line.starts_with('#') {

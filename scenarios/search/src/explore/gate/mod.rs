@@ -11,10 +11,10 @@ pub use accepted::Accepted;
 pub use tally::Tally;
 
 use crate::explore::{Record, seed_of};
+use broker_types::lean::LeanMap;
 use reports::kinds::{Decision, KNOWN, Share, Standing};
 use scenarios_file::Software;
 use scenarios_spec::RunSpec;
-use std::collections::BTreeMap;
 use std::io;
 
 /// The seeds on each side, at least and at most.
@@ -67,7 +67,7 @@ impl Gate {
         spec: &RunSpec,
         record: &Record,
         run: &mut dyn FnMut(RunSpec) -> io::Result<Record>,
-    ) -> io::Result<BTreeMap<String, Decision>> {
+    ) -> io::Result<LeanMap<String, Decision>> {
         let decision = |standing, note: &str| Decision {
             standing,
             tested: Share { failed: 1, runs: 1 },
@@ -76,7 +76,7 @@ impl Gate {
         };
         let (accepted, open): (Vec<_>, Vec<_>) =
             record.kinds.keys().cloned().partition(|kind| self.accepted.has(&record.scenario, kind));
-        let mut all = BTreeMap::from_iter(
+        let mut all = LeanMap::from_iter(
             accepted.into_iter().map(|kind| (kind, decision(Standing::Accepted, "The file of --accept lists it."))),
         );
         let Some(baseline) = &self.baseline else { return Ok(all) };

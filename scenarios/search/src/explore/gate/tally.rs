@@ -1,24 +1,23 @@
 //! The decisions of all runs of a campaign, added up by kind. The order of runs does not matter.
 
 use crate::explore::Record;
-use broker_types::lean::LeanSort;
+use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use checker::Verdict;
 use reports::kinds::{KindReport, Standing};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A kind, and where a decision about it holds. That is everywhere if its name points to one cause, and else in one scenario.
 type Case = (String, Option<String>);
 
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
-    cases: BTreeMap<Case, KindReport>,
+    cases: LeanMap<Case, KindReport>,
     /// Those of each failure by its signature, with whether they are violations. `None` stands for a failure without a decision.
-    by_signature: BTreeMap<String, BTreeSet<(Option<Case>, bool)>>,
+    by_signature: LeanMap<String, LeanSet<(Option<Case>, bool)>>,
 }
 
 /// Adds the counts, and keeps the evidence that ranks higher.
-fn join<K: Ord, R: Ord>(all: &mut BTreeMap<K, KindReport>, key: K, one: KindReport, rank: impl Fn(Standing) -> R) {
+fn join<K: Ord, R: Ord>(all: &mut LeanMap<K, KindReport>, key: K, one: KindReport, rank: impl Fn(Standing) -> R) {
     let both = [all.remove(&key), Some(one)].into_iter().flatten();
     let count = both.clone().map(|one| one.count).sum();
     let best = both.max_by_key(|one| (rank(one.decision.standing), one.reproduce.clone()));
@@ -66,7 +65,7 @@ impl Tally {
 
     /// Each kind with its worst standing, the new ones first.
     pub(crate) fn kinds(&self) -> Vec<KindReport> {
-        let mut all = BTreeMap::new();
+        let mut all = LeanMap::new();
         self.cases.values().for_each(|one| join(&mut all, &one.kind, one.clone(), |standing| standing));
         let mut all = Vec::from_iter(all.into_values());
         all.lean_sort_by_key(|one| Reverse(one.decision.standing));

@@ -6,8 +6,7 @@
 use crate::storage::{StorageError, read_whole, write_unsynced};
 use broker_core::log::{ProducerSnapshotRow, ProducerState};
 use broker_env::Disk;
-use broker_types::lean::LeanCollect;
-use std::collections::BTreeMap;
+use broker_types::lean::LeanMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -29,7 +28,7 @@ pub(in crate::drivers::replicas) async fn restore_idle_times(
         let (since, id) = (numbers.next()??, numbers.next()??);
         Some((id, (since, line)))
     });
-    let (noted, mut new): (BTreeMap<_, _>, _) = (lines.lean_collect(), String::new());
+    let (noted, mut new): (LeanMap<_, _>, _) = (lines.collect(), String::new());
     for row in producers.rows().collect::<Vec<_>>() {
         let unchanged = noted.get(&row.id.0).filter(|(since, text)| *text == line(*since, &row));
         let since = unchanged.map_or(uptime_ms, |(since, _)| uptime_ms.min(*since));

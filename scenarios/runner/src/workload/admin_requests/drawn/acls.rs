@@ -5,6 +5,7 @@ use crate::workload::admin_requests::round::Round;
 use crate::workload::caller::ask;
 use crate::workload::guest::Guest;
 use broker_types::ErrorCode as E;
+use broker_types::lean::LeanSet;
 use broker_wire::messages::convert::{text, to_topic_name};
 use broker_wire::messages::create_acls_request::AclCreation;
 use broker_wire::messages::delete_acls_request::DeleteAclsFilter;
@@ -16,7 +17,6 @@ use broker_wire::messages::{
 };
 use broker_wire::{Request, Response};
 use checker::Answer;
-use std::collections::BTreeSet;
 
 // Kafka's numbers. The model does not take them from the broker.
 const ANY: i8 = 1;
@@ -83,7 +83,7 @@ impl Acl {
 }
 
 /// A DENY wins. Only an ALLOW implies the right to describe.
-fn is_allowed(model: &BTreeSet<Acl>, kind: i8, name: &str, operation: i8) -> bool {
+fn is_allowed(model: &LeanSet<Acl>, kind: i8, name: &str, operation: i8) -> bool {
     let implying: &[i8] = match operation {
         DESCRIBE => &[READ, WRITE, DELETE, ALTER],
         DESCRIBE_CONFIGS => &[ALTER_CONFIGS],
@@ -99,7 +99,7 @@ fn is_allowed(model: &BTreeSet<Acl>, kind: i8, name: &str, operation: i8) -> boo
 }
 
 pub(crate) async fn play(round: &mut Round<'_>) -> Option<()> {
-    let (guest, mut model) = (Guest::new(round.caller).await?, BTreeSet::new());
+    let (guest, mut model) = (Guest::new(round.caller).await?, LeanSet::new());
     for _ in 0..OPERATIONS {
         round.use_controller();
         match round.caller.pick(&Vec::from_iter(model.clone())).filter(|_| round.caller.below(3) == 0) {
@@ -116,7 +116,7 @@ pub(crate) async fn play(round: &mut Round<'_>) -> Option<()> {
 }
 
 /// Also repeats one that exists, or is in the same request.
-async fn create(round: &mut Round<'_>, guest: &Guest, model: &mut BTreeSet<Acl>) -> Option<()> {
+async fn create(round: &mut Round<'_>, guest: &Guest, model: &mut LeanSet<Acl>) -> Option<()> {
     let mut acls = vec![Acl::draw(round)?, Acl::draw(round)?];
     model.extend(acls.clone());
     acls.extend(round.caller.pick(&Vec::from_iter(model.clone())));
@@ -135,7 +135,7 @@ async fn create(round: &mut Round<'_>, guest: &Guest, model: &mut BTreeSet<Acl>)
 }
 
 /// Widens a known ACL to a filter.
-async fn delete(round: &mut Round<'_>, guest: &Guest, model: &mut BTreeSet<Acl>, mut filter: Acl) -> Option<()> {
+async fn delete(round: &mut Round<'_>, guest: &Guest, model: &mut LeanSet<Acl>, mut filter: Acl) -> Option<()> {
     for number in [&mut filter.kind, &mut filter.operation, &mut filter.permission] {
         *number = round.caller.pick(&[*number, ANY])?;
     }
@@ -155,11 +155,11 @@ async fn delete(round: &mut Round<'_>, guest: &Guest, model: &mut BTreeSet<Acl>,
     let result =
         ask!(round, DeleteAcls, DeleteAclsRequest::default().with_filters(vec![asked])).filter_results.pop()?;
     round.expect_code("DeleteAcls", result.error_code, E::None)?;
-    let deleted = model.extract_if(.., |acl| acl.is_selected_by(&filter)).count();
+    let deleted = model.extract_if(|acl| acl.is_selected_by(&filter)).count();
     round.caller.expect(&format!("the number of ACLs that match {filter:?}"), result.matching_acls.len(), deleted)
 }
 
-async fn compare(round: &mut Round<'_>, guest: &Guest, model: &BTreeSet<Acl>) -> Option<()> {
+async fn compare(round: &mut Round<'_>, guest: &Guest, model: &LeanSet<Acl>) -> Option<()> {
     let body = DescribeAclsRequest::default()
         .with_resource_type_filter(ANY)
         .with_resource_name_filter(None)
@@ -168,7 +168,7 @@ async fn compare(round: &mut Round<'_>, guest: &Guest, model: &BTreeSet<Acl>) ->
         .with_host_filter(None)
         .with_operation(ANY)
         .with_permission_type(ANY);
-    let (result, mut found) = (ask!(round, DescribeAcls, body), BTreeSet::new());
+    let (result, mut found) = (ask!(round, DescribeAcls, body), LeanSet::new());
     round.expect_code("DescribeAcls", result.error_code, E::None)?;
     for resource in result.resources {
         found.extend(resource.acls.iter().map(|one| Acl {
@@ -183,7 +183,7 @@ async fn compare(round: &mut Round<'_>, guest: &Guest, model: &BTreeSet<Acl>) ->
     round.caller.expect(&format!("the ACLs of {}", guest.principal()), &found, model)
 }
 
-async fn try_request(round: &mut Round<'_>, guest: &Guest, model: &BTreeSet<Acl>) -> Option<()> {
+async fn try_request(round: &mut Round<'_>, guest: &Guest, model: &LeanSet<Acl>) -> Option<()> {
     let caller = &mut *round.caller;
     let name = caller.pick(&NAMES)?;
     let (api, kind, operation) = caller.pick(&[

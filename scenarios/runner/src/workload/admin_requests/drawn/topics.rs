@@ -4,6 +4,7 @@ use super::OPERATIONS;
 use crate::workload::admin_requests::round::Round;
 use crate::workload::admin_requests::topics::{TIMEOUT_MS, brokers, topic};
 use crate::workload::caller::ask;
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode as E, NodeId};
 use broker_wire::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use broker_wire::messages::convert::{from_uuid, to_topic_name};
@@ -15,7 +16,6 @@ use broker_wire::messages::{
     AlterPartitionReassignmentsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
     ListPartitionReassignmentsRequest, MetadataRequest,
 };
-use std::collections::BTreeSet;
 
 /// The replicas of each partition. Empty while the topic does not exist.
 type Model = Vec<Replicas>;
@@ -181,7 +181,7 @@ async fn compare(round: &mut Round<'_>, model: &mut Model) -> Option<()> {
         match std::mem::replace(model.get_mut(one.partition_index as usize)?, Replicas::Known(ids.clone())) {
             Replicas::Known(expected) => round.caller.expect(&what, ids, expected)?,
             Replicas::Placed(count) => {
-                round.caller.expect(&format!("the number of {what}"), BTreeSet::from_iter(&ids).len(), count)?;
+                round.caller.expect(&format!("the number of {what}"), LeanSet::from_iter(&ids).len(), count)?;
                 expect_spread(round, &what, &ids)?;
             }
         }
@@ -196,7 +196,7 @@ fn expect_spread(round: &Round<'_>, what: &str, ids: &[i32]) -> Option<()> {
         return Some(());
     }
     let racks = |nodes: &mut dyn Iterator<Item = NodeId>| {
-        nodes.map(|node| scenario.cluster.rack_of(node)).collect::<BTreeSet<_>>().len()
+        nodes.map(|node| scenario.cluster.rack_of(node)).collect::<LeanSet<_>>().len()
     };
     let expected = racks(&mut scenario.cluster.broker_ids()).min(ids.len());
     round.caller.expect(&format!("the racks of {what}"), racks(&mut ids.iter().copied().map(NodeId)), expected)

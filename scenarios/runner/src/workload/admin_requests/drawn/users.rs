@@ -5,6 +5,7 @@ use crate::cluster::security::SALT;
 use crate::workload::admin_requests::round::Round;
 use crate::workload::caller::ask;
 use broker_types::ErrorCode as E;
+use broker_types::lean::LeanMap;
 use broker_wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use broker_wire::messages::alter_user_scram_credentials_request::{ScramCredentialDeletion, ScramCredentialUpsertion};
 use broker_wire::messages::convert::text;
@@ -14,13 +15,12 @@ use broker_wire::messages::{
     AlterClientQuotasRequest, AlterUserScramCredentialsRequest, DescribeClientQuotasRequest,
     DescribeUserScramCredentialsRequest,
 };
-use std::collections::BTreeMap;
 
 /// The iterations of each user and mechanism.
-type Credentials = BTreeMap<(String, i8), i32>;
+type Credentials = LeanMap<(String, i8), i32>;
 /// The names by their kinds. `None` is the default of a kind.
-type Entity = BTreeMap<String, Option<String>>;
-type Quotas = BTreeMap<(Entity, String), f64>;
+type Entity = LeanMap<String, Option<String>>;
+type Quotas = LeanMap<(Entity, String), f64>;
 
 pub(crate) async fn play(round: &mut Round<'_>) -> Option<()> {
     let users = ["a", "ab"].map(|end| format!("{}-{end}", round.topic));

@@ -1,7 +1,5 @@
-//! Sorting and collecting that compile to little code. For the crates of this workspace; not a stable interface.
-//!
-//! The standard library compiles about 10 KB of sorting for each comparison, and for each `collect` into a `BTreeMap` or a
-//! `BTreeSet`. All uses of this module share one copy. It is slower, so sorts that show in a profile keep their own.
+//! The standard library compiles about 10 KB of sorting for each comparison. All uses of this module share one copy. It is
+//! slower, so sorts that show in a profile keep their own.
 
 use std::cmp::Ordering;
 
@@ -29,17 +27,6 @@ impl<T> LeanSort<T> for [T] {
         sort(self.len(), &mut Slice { items: self, compare });
     }
 }
-
-pub trait LeanCollect: Iterator + Sized {
-    /// Collects into a map or a set by inserting each item. Of equal keys, the last value stays.
-    fn lean_collect<C: Default + Extend<Self::Item> + FromIterator<Self::Item>>(self) -> C {
-        let mut collection = C::default();
-        collection.extend(self);
-        collection
-    }
-}
-
-impl<I: Iterator> LeanCollect for I {}
 
 /// A slice without its type.
 trait Indexed {
@@ -86,6 +73,7 @@ fn sort(len: usize, items: &mut dyn Indexed) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lean::LeanCollect;
     use proptest::prelude::*;
     use std::collections::BTreeMap;
 
