@@ -5,7 +5,7 @@ use super::software::{Behavior, NodeSoftware, NodeStart};
 use super::{derived, node_name, node_settings, security};
 use broker_env::Task;
 use broker_node::{Broker, Config};
-use broker_types::Observer;
+use broker_types::{NodeId, Observer, Silent};
 use checker::Insight;
 use futures_util::FutureExt;
 use scenarios_file::Scenario;
@@ -20,6 +20,8 @@ pub struct OwnBroker {
     /// Whether the scenario's settings keep Kafka's rules. Those of earlier releases need not.
     checks_rules: OnceLock<bool>,
     failures: Mutex<Vec<Failure>>,
+    /// Takes the reports of a node whose facts are derived. The judge does not get them.
+    pub unheard: fn(NodeId) -> Arc<dyn Observer>,
 }
 
 impl OwnBroker {
@@ -49,7 +51,7 @@ impl OwnBroker {
             has_planted_bugs: true,
             has_known_bugs: false,
         };
-        OwnBroker { behavior, checks_rules: OnceLock::new(), failures: Mutex::default() }
+        OwnBroker { behavior, checks_rules: OnceLock::new(), failures: Mutex::default(), unheard: |_| Arc::new(Silent) }
     }
 
     /// # Errors
@@ -74,7 +76,7 @@ impl OwnBroker {
 
         let observer: Arc<dyn Observer> = match self.behavior.reports_facts() {
             true => start.observer.clone(),
-            false => derived::unheard(start.world.seed().0, *node),
+            false => (self.unheard)(*node),
         };
         Broker::start(env.clone(), observer, config).await.map_err(|error| ("cannot start", error.to_string()))
     }

@@ -203,7 +203,8 @@ impl Shared {
     }
 
     /// Chooses what the next starts of a node run. Its present process goes on.
-    pub(crate) fn install(&self, node: NodeId, software: Arc<dyn NodeSoftware>) {
+    #[doc(hidden)]
+    pub fn install(&self, node: NodeId, software: Arc<dyn NodeSoftware>) {
         self.with(|inner| inner.installed.push((node, software)));
     }
 

@@ -26,8 +26,6 @@ mod replicas;
 mod rules;
 mod setup;
 mod shares;
-#[cfg(test)]
-mod tests;
 
 mod traffic;
 mod wait;
@@ -57,7 +55,7 @@ pub const NOT_REPEATABLE: &str = "This run is not repeatable: a thread of a gues
     system call, and was switched out at a moment that depends on the machine's speed.";
 
 /// Runs a scenario with its workloads on our broker.
-pub(crate) fn run_on_own_broker(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
+pub fn run_on_own_broker(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
     let software = Arc::new(OwnBroker::new(scenario.cluster.software.is_derived));
     run_with(scenario, seed, options, software, Arc::new(Workloads)).0
 }

@@ -137,3 +137,25 @@ fn linger(scenario: &Scenario, behavior: &Behavior) -> Duration {
     let longest = keys.into_iter().filter_map(|key| Some(millis(scenario, key, behavior.default_linger_ms?))).max();
     Duration::from_millis(longest.unwrap_or(0))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::OwnBroker;
+    use crate::nemesis::resolve;
+
+    #[test]
+    fn a_clock_step_counts_towards_the_retention_of_offsets() {
+        let retention = |by: &str| {
+            let text = format!("name = 'clock'\n[[step]]\nat = '1s'\nclock-step = {{ node = 'all', by = '{by}' }}");
+            let scenario = scenarios_file::parse("test", &text).unwrap();
+            context(
+                &scenario,
+                &resolve(&scenario, |name| sim::Seed(1).stream(name)),
+                crate::cluster::NodeSoftware::behavior(&OwnBroker::new(false)),
+            )
+            .offsets_retention_ms
+        };
+        assert_eq!(["1h", "167h", "169h"].map(retention), [None, Some(3_600_000), Some(0)]);
+    }
+}

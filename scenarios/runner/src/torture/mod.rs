@@ -3,8 +3,6 @@
 //! The clients are those of simulated runs. Only their environment differs: real sockets, and the clock of this machine. All of them
 //! run on one thread, so that the history needs no other clock.
 
-#[cfg(test)]
-mod tests;
 mod workloads;
 
 pub use workloads::Kind;
@@ -79,7 +77,8 @@ pub fn run(plan: &Plan, watch: Watch<'_>) -> Result<Recording, String> {
     runtime.block_on(run_in(env, plan, watch))
 }
 
-async fn run_in(env: SharedEnv, plan: &Plan, watch: Watch<'_>) -> Result<Recording, String> {
+/// Does what [`run`] does, in any world.
+pub async fn run_in(env: SharedEnv, plan: &Plan, watch: Watch<'_>) -> Result<Recording, String> {
     let prefix = format!("trial-{:08x}-", env.entropy("torture").next_u32());
     let mut torture = Torture::connect(plan, env, watch, &prefix).await?;
     let created = torture.create_topics().await;

@@ -15,16 +15,12 @@ mod quorum;
 mod replicas;
 pub mod signs;
 mod supported;
-#[cfg(test)]
-mod tests;
 mod unseen;
 
 pub(super) use frames::Streams;
 pub(super) use probed::ProbedNode;
 pub use signs::Signs;
 pub use supported::{is_judged, refusals, unseen_event};
-#[cfg(test)]
-pub(super) use tests::unheard;
 pub(crate) use unseen::{UNSEEN_RULES, is_seen};
 
 use super::probes::Probe;
@@ -115,12 +111,6 @@ struct Deriver {
     /// The high watermarks in the last response to a follower. Its next request shows that it has taken them over.
     sent_watermarks: LeanMap<ConnectionId, Vec<(TopicIdPartition, Offset)>>,
     coordinators: coordinators::Coordinators,
-}
-
-/// The observer for a node of ours whose facts are derived.
-#[cfg(not(test))]
-pub(super) fn unheard(_seed: u64, _: NodeId) -> Arc<dyn Observer> {
-    Arc::new(broker_types::observation::Silent)
 }
 
 /// Returns the task that derives the facts. Call it before a node runs.

@@ -11,8 +11,6 @@ mod fetch;
 mod finish;
 mod groups;
 mod produce;
-#[cfg(test)]
-mod tests;
 mod transactions;
 
 use broker_types::lean::LeanMap;

@@ -1,9 +1,13 @@
 //! The verdict on a cluster that fails while the clients work. It is simulated, because they wait for minutes.
 
-use super::*;
-use crate::cluster::{Cluster, bootstrap};
-use checker::{Judged, Verdict};
+use broker_security::ClientSettings;
+use checker::{Context, Judged, Verdict, WhiteBox};
+use scenarios_file::Scenario;
+use scenarios_runner::cluster::{Cluster, Shared, bootstrap};
+use scenarios_runner::torture::{Kind, Plan, Recording, run_in};
 use sim::{HostId, World};
+use std::sync::Arc;
+use std::time::Duration;
 
 fn judged_after(fault: fn(&World, HostId)) -> Judged {
     let run = sim::run(1, sim::Config::default(), move |world| async move {

@@ -1,28 +1,25 @@
 //! Our broker reports its facts itself, so they can be compared with the derived ones.
 
-use crate::run::{Options, run_on_own_broker};
 use broker_types::{NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition};
 use checker::Verdict;
+use scenarios_runner::cluster::OwnBroker;
+use scenarios_runner::run::{Options, Workloads, run_with};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-/// What the nodes have reported in the runs with each seed. The judge did not get it.
-static UNHEARD: Mutex<BTreeMap<u64, Vec<(NodeId, Observation)>>> = Mutex::new(BTreeMap::new());
+/// What the nodes have reported in the present run. The judge did not get it.
+static UNHEARD: Mutex<Vec<(NodeId, Observation)>> = Mutex::new(Vec::new());
 
-struct Notebook(u64, NodeId);
+struct Notebook(NodeId);
 
 impl Observer for Notebook {
     fn observe(&self, fact: Observation) {
-        UNHEARD.lock().unwrap().entry(self.0).or_default().push((self.1, fact));
+        UNHEARD.lock().unwrap().push((self.0, fact));
     }
 
     fn replayed(&self, _: Offset, changes: Vec<Observation>) {
         changes.into_iter().for_each(|fact| self.observe(fact));
     }
-}
-
-pub(in crate::cluster) fn unheard(seed: u64, node: NodeId) -> Arc<dyn Observer> {
-    Arc::new(Notebook(seed, node))
 }
 
 /// The facts that must be equal, and the last high watermark of each leader of records.
@@ -59,10 +56,12 @@ fn derived_facts_agree_with_what_our_broker_reports() {
     for (seed, (name, kind)) in (0x54_0000..).zip(cases) {
         let mut scenario = scenarios_file::find(name).unwrap().scenario;
         scenario.cluster.software.is_derived = true;
-        let report = run_on_own_broker(&scenario, seed, &Options::default());
+        let mut broker = OwnBroker::new(true);
+        broker.unheard = |node| Arc::new(Notebook(node));
+        let (report, _) = run_with(&scenario, seed, &Options::default(), Arc::new(broker), Arc::new(Workloads));
         assert_eq!(report.verdict, Verdict::Pass, "{name}: {:?} {:?}", report.reasons, report.violations);
         let derived = comparable(report.timeline.observed.into_iter().map(|one| (one.node, one.fact)));
-        let reported = comparable(UNHEARD.lock().unwrap().remove(&seed).unwrap().into_iter());
+        let reported = comparable(UNHEARD.lock().unwrap().drain(..));
         assert!(derived.iter().any(|fact| fact.contains(kind)), "{name} has no {kind}");
         let [missing, invented] =
             [(&reported, &derived), (&derived, &reported)].map(|(a, b)| a.difference(b).take(5).collect::<Vec<_>>());

@@ -1,27 +1,52 @@
-//! Runs that end before their final checks.
+//! Runs that end before their final checks, and what a run records.
 
-use super::*;
 use checker::Verdict;
+use futures_util::future::LocalBoxFuture;
+use reports::RunReport;
+use scenarios_file::Scenario;
+use scenarios_runner::cluster::{self, NodeSoftware, OwnBroker};
+use scenarios_runner::faults::Faults;
+use scenarios_runner::nemesis::Schedule;
+use scenarios_runner::run::{Clients, Observer, Options, Setup, Workloads, run_on_own_broker, run_with};
+use sim::World;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+/// The workloads of a scenario, in a world that ends early.
+struct CutOff {
+    limit: Duration,
+    prepare: fn(&World),
+}
+
+impl Clients for CutOff {
+    fn follow_scenario(&self) -> bool {
+        true
+    }
+
+    fn adapt(&self, config: &mut sim::Config) {
+        config.time_limit = Some(self.limit);
+    }
+
+    fn work<'a>(&'a self, setup: &'a Setup, schedule: Schedule) -> LocalBoxFuture<'a, Result<Faults<'a>, String>> {
+        Workloads.work(setup, schedule)
+    }
+}
+
+impl Observer for CutOff {
+    fn begin(&self, world: &World, _: &Arc<cluster::Shared>) {
+        (self.prepare)(world);
+    }
+
+    fn end(&self, _: &World) {}
+}
+
 /// Runs for at most `limit` seconds, of which the boot takes ten. `prepare` runs before the boot.
-fn cut_off(limit: u64, more: &str, prepare: fn(&Setup)) -> RunReport {
+fn cut_off(limit: u64, more: &str, prepare: fn(&World)) -> RunReport {
     let text = format!("name = 'cut'\n[[topic]]\nname = 't'\n[[workload]]\nproduce = {{ topic = 't' }}\n{more}");
     let scenario = scenarios_file::parse("test", &text).unwrap();
-    let broker = Arc::new(OwnBroker::new(false));
-    let config = sim::Config {
-        time_limit: Some(Duration::from_secs(limit)),
-        ..boot::world_config(&scenario, broker.behavior())
-    };
-    let notes =
-        Arc::new(Mutex::new(Notes::new(rules::context(&scenario, &Schedule::default(), broker.behavior()), broker)));
-    let (run_scenario, run_notes) = (scenario.clone(), notes.clone());
-    let ended = sim::run(1, config, move |world| async move {
-        let setup = boot::start_nodes(world, run_scenario, &Options::default(), &(Arc::new(Workloads) as _), run_notes);
-        prepare(&setup);
-        phases(&setup, &Workloads, Schedule::default()).await
-    });
-    outcome::report(&scenario, 1, &Options::default(), &Workloads, ended, &notes.lock().unwrap())
+    let cut_off = Arc::new(CutOff { limit: Duration::from_secs(limit), prepare });
+    let options = Options { observer: Some(cut_off.clone()), ..Options::default() };
+    run_with(&scenario, 1, &options, Arc::new(OwnBroker::new(false)), cut_off).0
 }
 
 fn failed(report: &RunReport) -> Vec<&str> {
@@ -39,8 +64,7 @@ fn the_evidence_up_to_the_time_limit_is_judged() {
 
 #[test]
 fn a_panic_fails_a_run_that_does_not_finish() {
-    let of_node = cut_off(12, "", |setup| {
-        let world = &setup.cluster.world;
+    let of_node = cut_off(12, "", |world| {
         world.start(world.add_node("bad", Arc::new(|_, _| Box::pin(async { panic!("in a node") }))));
     });
     assert_eq!(failed(&of_node), ["no-panic"]);
@@ -49,8 +73,7 @@ fn a_panic_fails_a_run_that_does_not_finish() {
 
 #[test]
 fn a_cluster_that_does_not_boot_fails() {
-    let report =
-        cut_off(100, "", |setup| assert!(setup.cluster.world.crash(setup.cluster.hosts[&broker_types::NodeId(2)])));
+    let report = cut_off(100, "", |world| assert!(world.crash(world.find("broker-2").unwrap())));
     assert_eq!(failed(&report), ["canaries"]);
     assert_eq!(report.violations[0].evidence, ["the start of the cluster failed: after 60 s, broker-2 was down"]);
 }
@@ -59,7 +82,7 @@ fn a_cluster_that_does_not_boot_fails() {
 struct Other(OwnBroker, Mutex<Vec<broker_types::NodeId>>);
 
 impl NodeSoftware for Other {
-    fn behavior(&self) -> &crate::cluster::Behavior {
+    fn behavior(&self) -> &cluster::Behavior {
         self.0.behavior()
     }
 
@@ -67,12 +90,12 @@ impl NodeSoftware for Other {
         Vec::new()
     }
 
-    fn run(self: Arc<Self>, start: crate::cluster::NodeStart) -> broker_env::Task {
+    fn run(self: Arc<Self>, start: cluster::NodeStart) -> broker_env::Task {
         self.1.lock().unwrap().push(start.node);
         Box::pin(async {})
     }
 
-    fn take_failures(&self) -> Vec<crate::cluster::failures::Failure> {
+    fn take_failures(&self) -> Vec<cluster::failures::Failure> {
         Vec::new()
     }
 }
@@ -80,8 +103,8 @@ impl NodeSoftware for Other {
 #[test]
 fn a_node_runs_other_software_from_its_next_start() {
     let ended = sim::run(1, sim::Config::default(), |world| async move {
-        let shared = crate::cluster::Shared::new(checker::WhiteBox::new(checker::Context::default()));
-        let cluster = crate::cluster::Cluster::build(world.clone(), &Scenario::default(), shared.clone());
+        let shared = cluster::Shared::new(checker::WhiteBox::new(checker::Context::default()));
+        let cluster = cluster::Cluster::build(world.clone(), &Scenario::default(), shared.clone());
         let (other, node) = (Arc::new(Other(OwnBroker::new(false), Mutex::default())), broker_types::NodeId(2));
         cluster.start_all();
         world.sleep(Duration::from_secs(1)).await;
@@ -98,25 +121,10 @@ fn a_node_runs_other_software_from_its_next_start() {
 }
 
 #[test]
-fn a_clock_step_counts_towards_the_retention_of_offsets() {
-    let retention = |by: &str| {
-        let text = format!("name = 'clock'\n[[step]]\nat = '1s'\nclock-step = {{ node = 'all', by = '{by}' }}");
-        let scenario = scenarios_file::parse("test", &text).unwrap();
-        rules::context(
-            &scenario,
-            &resolve(&scenario, |name| sim::Seed(1).stream(name)),
-            OwnBroker::new(false).behavior(),
-        )
-        .offsets_retention_ms
-    };
-    assert_eq!(["1h", "167h", "169h"].map(retention), [None, Some(3_600_000), Some(0)]);
-}
-
-#[test]
 fn a_crash_ends_the_request_for_a_producer_id() {
     let scenario = scenarios_file::find("crash-before-producer-id").unwrap().scenario;
     for seed in 1..=2 {
-        let report = run_on_own_broker(&scenario, seed, &super::Options::default());
+        let report = run_on_own_broker(&scenario, seed, &Options::default());
         assert_eq!(report.exit_code(), 0, "{:?}", report.reasons);
     }
 }

@@ -1,8 +1,8 @@
 //! The history from the wire is judged like that of the workloads.
 
-use crate::run::{Options, run_on_own_broker};
 use checker::{NOT_ON_THE_WIRE, Verdict};
 use reports::RunReport;
+use scenarios_runner::run::{Options, run_on_own_broker};
 use std::collections::BTreeSet;
 
 fn both(name: &str, seed: u64) -> [RunReport; 2] {
