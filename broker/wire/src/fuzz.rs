@@ -1,4 +1,6 @@
 //! Fuzz targets: no input may cause a panic or an allocation out of proportion to its size.
+//!
+//! They are `#[inline]`, so that only their callers compile them, with the code that compares and prints every message.
 
 use crate::consumer_protocol::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use crate::messages::{ApiKey, decode_request, decode_response, encode_request, encode_response};
@@ -13,6 +15,7 @@ use broker_types::{LeaderEpoch, Offset};
 use bytes::{Bytes, BytesMut};
 
 /// Decodes a request frame on both listeners. A decoded request must encode and decode to the same value.
+#[inline]
 pub fn fuzz_decode_request(bytes: &[u8]) {
     let frame = Bytes::copy_from_slice(bytes);
     for listener in [Listener::Broker, Listener::Controller] {
@@ -39,6 +42,7 @@ fn assert_same<T: PartialEq + std::fmt::Debug>(again: &T, first: &T) {
 }
 
 /// The first two bytes select API and version. The rest is a response frame.
+#[inline]
 pub fn fuzz_decode_response(bytes: &[u8]) {
     let [key, version, frame @ ..] = bytes else { return };
     let api_key = ApiKey::ALL[usize::from(*key) % ApiKey::ALL.len()];
@@ -55,6 +59,7 @@ pub fn fuzz_decode_response(bytes: &[u8]) {
 }
 
 /// Reads a stream of frames of at most 64 KiB. The bytes also determine the sizes of the pieces that arrive.
+#[inline]
 pub fn fuzz_frame(bytes: &[u8]) {
     const MAX: usize = 1 << 16;
     let mut reader = frame::FrameReader::new(MAX);
@@ -79,6 +84,7 @@ pub fn fuzz_frame(bytes: &[u8]) {
 }
 
 /// The first byte is the length of the key.
+#[inline]
 pub fn fuzz_control_record(bytes: &[u8]) {
     let [split, rest @ ..] = bytes else { return };
     let (key, value) = rest.split_at(usize::from(*split).min(rest.len()));
@@ -95,6 +101,7 @@ pub const DECOMPRESSED_MAX_BYTES: usize = 64 << 10;
 
 /// Decodes record batches twice: unchanged, and with correct magic, length and CRC, so that the records are reached
 /// too.
+#[inline]
 pub fn fuzz_record_batch(bytes: &[u8]) {
     let whole = Bytes::copy_from_slice(bytes);
     let fetched = split_fetched_batches(whole.clone());
@@ -119,6 +126,7 @@ pub fn fuzz_record_batch(bytes: &[u8]) {
     }
 }
 
+#[inline]
 fn check_records(batch: &RecordBatch) {
     let is_good = batch.validate_deep(DECOMPRESSED_MAX_BYTES).is_ok();
     let records = batch.records(DECOMPRESSED_MAX_BYTES);
@@ -140,6 +148,7 @@ fn check_records(batch: &RecordBatch) {
     assert_eq!((again.header().base_offset, again.header().leader_epoch), (7, 3));
 }
 
+#[inline]
 pub fn fuzz_metadata_record(bytes: &[u8]) {
     if let Ok(record) = MetadataRecord::decode(&Bytes::copy_from_slice(bytes)) {
         let mut again = BytesMut::new();
@@ -152,6 +161,7 @@ pub fn fuzz_metadata_record(bytes: &[u8]) {
 }
 
 /// Decodes records of the coordinators' topics. The first byte is the length of the key.
+#[inline]
 pub fn fuzz_coordinator_record(bytes: &[u8]) {
     let [key_len, rest @ ..] = bytes else { return };
     let (key, value) = rest.split_at(usize::from(*key_len).min(rest.len()));
@@ -173,6 +183,7 @@ pub fn fuzz_coordinator_record(bytes: &[u8]) {
 }
 
 /// Decodes a subscription and an assignment, which the coordinator gets from clients.
+#[inline]
 pub fn fuzz_consumer_protocol(bytes: &[u8]) {
     let bytes = Bytes::copy_from_slice(bytes);
     if let Ok(subscription) = ConsumerProtocolSubscription::decode(&bytes) {

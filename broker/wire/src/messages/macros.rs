@@ -138,7 +138,7 @@ macro_rules! apis {
             }
         }
 
-        #[derive(Clone, PartialEq, Debug)]
+        #[derive(PartialEq, Debug)]
         #[allow(clippy::large_enum_variant)]
         pub enum Request {
             $($name($request),)*
@@ -196,7 +196,7 @@ macro_rules! apis {
             }
         }
 
-        #[derive(Clone, PartialEq, Debug)]
+        #[derive(PartialEq, Debug)]
         #[allow(clippy::large_enum_variant)]
         pub enum Response {
             $($name($response),)*
@@ -220,6 +220,23 @@ macro_rules! apis {
             fn decode(api_key: ApiKey, from: &mut Reader, version: i16) -> Result<Self, String> {
                 match api_key {
                     $(ApiKey::$name => <$response as Message>::read(from, version).map(Response::$name),)*
+                }
+            }
+        }
+
+        // A derived `Clone` is inline, so each crate would compile it again for all messages.
+        impl Clone for Request {
+            fn clone(&self) -> Self {
+                match self {
+                    $(Request::$name(body) => Request::$name(body.clone()),)*
+                }
+            }
+        }
+
+        impl Clone for Response {
+            fn clone(&self) -> Self {
+                match self {
+                    $(Response::$name(body) => Response::$name(body.clone()),)*
                 }
             }
         }

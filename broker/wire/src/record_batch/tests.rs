@@ -135,7 +135,8 @@ fn the_bytes_match_another_implementation() {
         assert_eq!(decoded.records.len(), 3);
         let mut encoded = BytesMut::new();
         let options = RecordEncodeOptions { version: 2, compression: theirs };
-        RecordBatchEncoder::encode_with_custom_compression(&mut encoded, decoded.records.iter(), &options, pack).unwrap();
+        RecordBatchEncoder::encode_with_custom_compression(&mut encoded, decoded.records.iter(), &options, pack)
+            .unwrap();
         let encoded = RecordBatch::parse(encoded.freeze()).unwrap();
         let (a, b): (Vec<_>, Vec<_>) =
             (ours.records(BOUND).unwrap().collect(), encoded.records(BOUND).unwrap().collect());
