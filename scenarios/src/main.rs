@@ -10,6 +10,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     scenarios::version::set_commit(commit::id!());
-    let matches = Cli::command().version(commit::version!()).get_matches();
-    scenarios::commands::main(Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
+    let cli = Cli::parse_if_valid(std::env::args_os()).unwrap_or_else(|| {
+        let matches = Cli::command().version(commit::version!()).get_matches();
+        Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+    });
+    scenarios::commands::main(cli)
 }

@@ -37,6 +37,17 @@ pub struct Cli {
     pub common: Common,
 }
 
+impl Cli {
+    /// Parses a valid command line without laying out any help, which takes as long as a short run. Returns `None` for all
+    /// that needs a text: a mistake, `--help` or `--version`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn parse_if_valid(words: impl Iterator<Item = std::ffi::OsString>) -> Option<Self> {
+        let plain = Common::augment_args(Command::augment_subcommands(clap::Command::new("trial")));
+        clap::FromArgMatches::from_arg_matches(&plain.try_get_matches_from(words).ok()?).ok()
+    }
+}
+
 const EXAMPLE: &str = "Example:
   trial run leader-crash --seed 42
 

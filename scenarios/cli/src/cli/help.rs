@@ -168,6 +168,22 @@ mod tests {
     }
 
     #[test]
+    fn parsing_without_the_help_gives_the_same_command() {
+        let examples = USUAL.map(|(path, _, example)| format!("trial --quiet {path} {example}"));
+        for line in examples.iter().map(String::as_str).chain([
+            "trial",
+            "trial -V",
+            "trial run x -h",
+            "trial run x -V",
+            "trial rn",
+        ]) {
+            let (quick, full) =
+                (Cli::parse_if_valid(line.split(' ').map(Into::into)), Cli::try_parse_from(line.split(' ')).ok());
+            assert_eq!(format!("{quick:?}"), format!("{full:?}"), "{line}");
+        }
+    }
+
+    #[test]
     fn refused_flags_are_not_listed() {
         let (serve, run) = (help("trial serve --help"), help("trial run --help"));
         for flag in ["--kafka", "--patch", "--derive-facts"] {
