@@ -1,7 +1,6 @@
 //! Campaigns of a user's own files: their accounts, and what a CI server gets.
 
 use crate::user::User;
-use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 #[test]
@@ -32,6 +31,7 @@ fn junit_has_one_failure_for_one_cause() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "it waits for another process")]
 fn an_unfinished_campaign_is_red_in_each_format() {
     let user = User::new();
     user.sees("explore leader-down.toml --seeds 2 --shard 0/2 --out all/results-0", 0, &[]);
@@ -40,10 +40,14 @@ fn an_unfinished_campaign_is_red_in_each_format() {
     }
     user.sees("verify --time 1s --format junit", 11, &["<failure", "Too few runs"]);
 
-    let mut command = user.command("explore leader-down.toml --seeds 500000 --jobs 1 --format junit --progress plain");
+    let mut command = user.command("explore leader-down.toml --seeds 500000 --jobs 1 --format junit --out ended");
     let mut trial = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    // The first line of progress shows that it handles signals.
-    BufReader::new(trial.stderr.take().unwrap()).lines().nth(1).unwrap().unwrap();
+    // A finished run after the header shows that it handles signals.
+    let shard = user.0.path().join("ended/shard-0-of-1.jsonl");
+    while std::fs::read_to_string(&shard).unwrap_or_default().lines().count() < 2 {
+        assert_eq!(trial.try_wait().unwrap(), None);
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
     assert!(Command::new("kill").arg(trial.id().to_string()).status().unwrap().success());
     let output = trial.wait_with_output().unwrap();
     assert!(
