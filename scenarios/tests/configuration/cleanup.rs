@@ -124,10 +124,14 @@ fn keys_govern_snapshots() {
     let often = ONE.with("metadata.log.max.snapshot.interval.ms=1000");
     shows!("metadata.max.retention.ms=1", often, |c| files(c, ".checkpoint").await <= 2);
     shows!("metadata.max.retention.bytes=1", often, |c| files(c, ".checkpoint").await <= 2);
-    // A day of records that only show that the controller is alive.
-    shows!("metadata.log.segment.bytes=8388608", ONE.with("metadata.max.idle.interval.ms=1"), |c| {
+    // This is the smallest size that the key accepts. Large values of a topic's setting fill it with few records.
+    shows!("metadata.log.segment.bytes=8388608", ONE, |c| {
+        let replicas = "1000000000:1000000000,".repeat(1400);
         while c.files(METADATA, ".log").iter().map(|file| file.len()).sum::<usize>() <= 8 << 20 {
-            c.sleep(20_000).await;
+            for last in 0..40 {
+                let value = format!("{replicas}{last}:1");
+                assert!(c.accepts((2, "t"), "leader.replication.throttled.replicas", &value).await);
+            }
         }
         c.files(METADATA, ".log").len() == 2
     });
