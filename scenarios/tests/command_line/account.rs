@@ -124,9 +124,12 @@ fn a_file_of_settings_applies_to_topics_or_is_refused() {
 
 #[test]
 fn the_secrets_in_an_operators_file_reach_no_report() {
+    // These files turn compaction on, and the end of a run waits for several rounds of cleanup.
+    let run = "run idle --until 1s --seed 1 -v --out out --set log.initial.task.delay.ms=0 \
+               --set log.cleaner.backoff.ms=500 --set log.retention.check.interval.ms=500";
     for file in ["compose.yaml", "strimzi.yaml", "described.txt", "logged.txt"] {
         let user = User::new();
-        let text = user.sees(&format!("run idle --until 1s --seed 1 -v --out out --config {file}"), 0, &[]);
+        let text = user.sees(&format!("{run} --config {file}"), 0, &[]);
         assert!(!text.contains("hunter2") && user.read("out/scenario.toml").contains("= 6000"), "{text}");
         for entry in std::fs::read_dir(user.0.path().join("out")).unwrap() {
             assert!(!String::from_utf8_lossy(&std::fs::read(entry.unwrap().path()).unwrap()).contains("hunter2"));

@@ -28,5 +28,5 @@ fn a_step_stops_its_node_before_the_next_rename() {
 fn several_scenarios_and_a_run_that_fails_anyway_are_refused() {
     let user = User::new();
     user.sees("explore disk --crash-points", 2, &["takes one scenario"]);
-    user.sees("explore acks-1-power-loss --crash-points", 2, &["fails without a power loss"]);
+    user.sees("explore acks-one.toml --crash-points", 2, &["fails without a power loss"]);
 }

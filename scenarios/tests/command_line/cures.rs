@@ -78,6 +78,8 @@ fn a_cure_comes_with_its_price() {
 fn new_clients_cure_a_late_end_of_a_transaction() {
     let (user, text) = (User::new(), include_str!("../../catalog/transactions/late-commit-of-old-client.toml"));
     std::fs::write(user.0.path().join("late.toml"), text).unwrap();
+    user.edit("late.toml", "40/s", "10/s");
+    user.edit("late.toml", "duration = \"60s\"", "duration = \"45s\"");
     user.sees("run late.toml --seed 1 --no-files", 0, &[Reason::LateEndTxn.prevention().unwrap()]);
 
     assert!(

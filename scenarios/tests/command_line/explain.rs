@@ -4,6 +4,7 @@ mod first_screen;
 mod histories;
 mod stored;
 
+use crate::user::{LOSES, PASSES};
 use std::path::Path;
 
 /// Returns what `trial` prints to stdout and stderr, and its exit code.
@@ -23,7 +24,7 @@ fn trial(folder: &Path, words: &[&str]) -> (String, String, Option<i32>) {
 #[test]
 fn the_life_of_a_lost_record_comes_from_the_files_of_its_run() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (_, _, code) = trial(folder.path(), &["run", "acks-1-power-loss", "--seed", "7", "--out", "run"]);
+    let (_, _, code) = trial(folder.path(), &["run", LOSES, "--seed", "1", "--out", "run"]);
     assert_eq!(code, Some(10));
     let (life, _, code) = trial(folder.path(), &["explain", "run"]);
     assert_eq!(code, Some(0));
@@ -32,7 +33,7 @@ fn the_life_of_a_lost_record_comes_from_the_files_of_its_run() {
     assert!(life.contains("writes another record at offset"), "{life}");
 
     let (again, _, code) = trial(folder.path(), &["replay", "run"]);
-    assert_eq!((code, again.starts_with("FAIL  acks-1-power-loss")), (Some(10), true), "{again}");
+    assert_eq!((code, again.starts_with("FAIL  acks-one")), (Some(10), true), "{again}");
 
     let (_, error, code) = trial(folder.path(), &["explain", "run", "orders-9@1"]);
     assert_eq!((code, error.contains("not a record of this run")), (Some(4), true), "{error}");
@@ -131,7 +132,7 @@ marks = ["leader-elected"]
 fn recorded_runs_can_be_rendered_compared_and_exported() {
     let folder = tempfile::tempdir().expect("a folder");
     for (seed, out) in [("1", "first"), ("2", "second")] {
-        assert_eq!(trial(folder.path(), &["run", "smoke", "--seed", seed, "--out", out]).2, Some(0));
+        assert_eq!(trial(folder.path(), &["run", PASSES, "--seed", seed, "--out", out]).2, Some(0));
     }
     let page = folder.path().join("first/report.html");
     let before = std::fs::read(&page).expect("a page");

@@ -4,6 +4,7 @@ mod campaigns;
 mod settings;
 mod shrink;
 
+use crate::user::{LOSES, PASSES};
 use std::process::Stdio;
 
 /// Runs `trial` with a closed pipe as its output. Returns the exit code and the text on stderr.
@@ -23,10 +24,10 @@ fn a_closed_pipe_changes_nothing() {
         (&["scenario", "list"][..], 0),
         (&["bugs", "list"], 0),
         (&["completions", "bash"], 0),
-        (&["run", "smoke", "--seed", "1"], 0),
-        (&["run", "acks-1-power-loss", "--seed", "7"], 10),
-        (&["run", "acks-1-power-loss", "--seed", "7", "--format", "json"], 10),
-        (&["explore", "smoke", "--seeds", "1"], 0),
+        (&["run", PASSES, "--seed", "1"], 0),
+        (&["run", LOSES, "--seed", "1"], 10),
+        (&["run", LOSES, "--seed", "1", "--format", "json"], 10),
+        (&["explore", PASSES, "--seeds", "1"], 0),
     ] {
         let (code, stderr) = trial_unread(arguments);
         assert_eq!(code, Some(wanted), "{arguments:?}: {stderr}");

@@ -1,5 +1,6 @@
 //! The output of `--format json` matches the schemas in `reports/schemas/`.
 
+use crate::user::{LOSES, PASSES};
 use serde_json::Value;
 
 /// Returns the output of `trial` and its exit code.
@@ -102,7 +103,7 @@ fn the_history_of_a_run_is_judged_like_the_run() {
 
 #[test]
 fn a_schema_rejects_missing_and_unknown_keys() {
-    let (run, _) = trial(&["run", "smoke", "--seed", "1"]);
+    let (run, _) = trial(&["run", PASSES, "--seed", "1"]);
     let schema = schema("run");
     assert!(schema.is_valid(&run));
     // The files of earlier releases lack these, and stay valid.
@@ -123,10 +124,10 @@ fn a_schema_rejects_missing_and_unknown_keys() {
 
 #[test]
 fn an_exploration_matches_its_schema() {
-    let (green, code) = trial(&["explore", "smoke", "--seeds", "2"]);
+    let (green, code) = trial(&["explore", PASSES, "--seeds", "2"]);
     assert_matches("explore", &green);
     assert_eq!((code, green["runs"].as_u64()), (0, Some(2)));
-    let (red, code) = trial(&["explore", "acks-1-power-loss", "--seeds", "2"]);
+    let (red, code) = trial(&["explore", LOSES, "--seeds", "2"]);
     assert_matches("explore", &red);
     assert_eq!((code, red["failures"].as_array().is_some_and(|all| !all.is_empty())), (10, true), "{red:#}");
 }

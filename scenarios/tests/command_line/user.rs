@@ -4,6 +4,11 @@ use serde_json::Value;
 use std::fs;
 use std::process::{Command, Output};
 
+/// A short run that passes, for a test that needs any such run.
+pub const PASSES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/inputs/tiny.toml");
+/// A short run that loses records with acks=1, and so fails.
+pub const LOSES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/inputs/acks-one.toml");
+
 pub struct User(pub tempfile::TempDir);
 
 impl User {
