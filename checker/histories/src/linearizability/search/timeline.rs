@@ -32,15 +32,22 @@ pub(super) struct Timeline {
     twin: Vec<Option<u32>>,
 }
 
+/// All operations by invocation, and those that return by their return. Not generic, so all models share these sorts.
+fn in_order(spans: &[Span], count: u32) -> (Vec<u32>, Vec<u32>) {
+    let span = |op: &u32| spans[*op as usize];
+    let mut calls: Vec<u32> = (0..count).collect();
+    calls.sort_by_key(|op| span(op).invoked);
+    let mut returns: Vec<u32> = (0..count).filter(|op| span(op).returned != u64::MAX).collect();
+    returns.sort_by_key(|op| span(op).returned);
+    (calls, returns)
+}
+
 impl Timeline {
     /// Returns `None` if the tables would be too large.
     pub(super) fn of(model: &impl Model, spans: &[Span]) -> Option<Self> {
         let count = u32::try_from(spans.len()).ok()?;
         let span = |op: u32| spans[op as usize];
-        let mut calls: Vec<u32> = (0..count).collect();
-        calls.sort_by_key(|op| span(*op).invoked);
-        let mut returns: Vec<u32> = (0..count).filter(|op| span(*op).returned != u64::MAX).collect();
-        returns.sort_by_key(|op| span(*op).returned);
+        let (calls, returns) = in_order(spans, count);
         let mut rank = vec![u32::MAX; spans.len()];
         for (at, op) in (0..).zip(&returns) {
             rank[*op as usize] = at;
