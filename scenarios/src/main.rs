@@ -1,12 +1,9 @@
 //! `trial`: see `trial --help`.
 
+use broker_allocator as _;
 use clap::{CommandFactory, FromArgMatches};
 use scenarios::cli::Cli;
 use std::process::ExitCode;
-
-/// Runs allocate a lot, and this allocator is faster than that of most systems.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     scenarios::version::set_commit(commit::id!());

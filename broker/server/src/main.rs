@@ -3,6 +3,7 @@
 
 mod cli;
 
+use broker_allocator as _;
 use clap::{CommandFactory, FromArgMatches};
 use std::io::Write;
 use std::process::ExitCode;
@@ -12,9 +13,6 @@ const _: () = assert!(
     !broker_types::planted::BUILT_IN,
     "broker-types has planted bugs in it: build the broker without feature `planted-bugs`"
 );
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let matches = cli::Cli::command().version(commit::version!()).get_matches();
