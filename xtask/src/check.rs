@@ -1,7 +1,7 @@
 //! `cargo xtask check`: all checks that must pass before a commit.
 
 use crate::run::{cargo, code_and_output_of, output_of, stage, succeed, target_dir};
-use crate::tidy;
+use crate::{budget, tidy};
 use anyhow::{Result, bail};
 use clap::Args;
 use std::ffi::OsString;
@@ -54,11 +54,13 @@ pub(crate) fn check(root: &Path, args: &CheckArgs) -> Result<()> {
         })?;
     }
     stage("contents of the broker", || broker_contents(root))?;
-    stage("crates of trial", || lean_trial(root))?;
     if !args.skip_tests {
         stage("tests", || succeed(cargo(root, &["test", "--quiet", "--workspace"])))?;
     }
-    stage("catalog", || catalog(root))
+    stage("build", || succeed(cargo(root, &["build", "--quiet", "-p", "scenarios", "--bin", "trial"])))?;
+    let trial = target_dir(root).join("debug/trial");
+    stage("size of trial", || budget::check(root, &trial))?;
+    stage("catalog", || catalog(root, &trial))
 }
 
 /// Checks the lints of the loader as a program, which the workspace does not build itself.
@@ -112,30 +114,18 @@ fn broker_contents(root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Checks that the first build of `trial` does not wait for the libraries that only a real broker needs.
-fn lean_trial(root: &Path) -> Result<()> {
-    let tree = output_of(cargo(root, &["tree", "-p", "scenarios", "--edges", "normal,build", "--prefix", "none"]))?;
-    if tree.lines().any(|line| line.starts_with("object_store ")) {
-        bail!("`trial` depends on object_store; use broker-node, and not broker-server");
-    }
-    Ok(())
-}
-
 /// Checks that every scenario of the catalog is valid and listed.
-fn catalog(root: &Path) -> Result<()> {
-    // As the tests build it. Without them, dependencies have other features, and most crates would be compiled again.
-    succeed(cargo(root, &["test", "--quiet", "--workspace", "--no-run"]))?;
-    let trial = target_dir(root).join("debug/trial");
+fn catalog(root: &Path, trial: &Path) -> Result<()> {
     let files: Vec<_> = tidy::files(root)?.into_iter().filter(|file| tidy::is_catalog(file)).collect();
     if files.is_empty() {
         bail!("the catalog is empty");
     }
     let mut args: Vec<OsString> = ["--quiet", "scenario", "check"].map(OsString::from).into();
     args.extend(files.iter().map(OsString::from));
-    let mut validate = Command::new(&trial);
+    let mut validate = Command::new(trial);
     validate.current_dir(root).args(args);
     succeed(validate)?;
-    let mut list = Command::new(&trial);
+    let mut list = Command::new(trial);
     list.current_dir(root).args(["--format", "json", "scenario", "list"]);
     let listed: serde_json::Value = serde_json::from_str(&output_of(list)?)?;
     let listed: Vec<&str> =
