@@ -103,8 +103,8 @@ fi
 
 if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *apache* || $* = *agent* || $* = *serve-cost* || $* = *upgrade* ||
   $* = *blame* || $* = *replay* || $* = *linux* || $* = *system* || $* = *manual* || $* = *share-copies* || $* != *--only* ]]; then
-  (cd "$here/.." && cargo build -q --release -p scenarios --bin trial)
-  TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/release/trial")
+  (cd "$here/.." && cargo build -q -p scenarios --bin trial)
+  TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/debug/trial")
 fi
 export TRIAL
 

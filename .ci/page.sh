@@ -3,7 +3,7 @@
 # scripts.
 #
 #   .ci/page.sh target/trial/*/report.html
-#   .ci/page.sh --live target/release/trial       the page of `trial serve --open`
+#   .ci/page.sh --live target/debug/trial         the page of `trial serve --open`
 #
 # Installs the browsers and Node as Debian packages, and Puppeteer in ${CI_PAGE_HOME:-~/.cache/kafka-trial-page}.
 set -euo pipefail

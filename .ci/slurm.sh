@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs scenarios/recipes/slurm.sh on a temporary Slurm cluster of one node, and compares the result with that of one process.
 #
-#   .ci/slurm.sh target/release/trial [SEEDS]
+#   .ci/slurm.sh target/debug/trial [SEEDS]
 #
 # Installs Slurm and MUNGE as Debian packages. The cluster has its own configuration, key and ports.
 set -euo pipefail

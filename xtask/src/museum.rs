@@ -29,9 +29,9 @@ const VIOLATED: i32 = 10;
 const FOUND_PERCENT: usize = 90;
 
 pub(crate) fn museum(root: &Path, args: &MuseumArgs) -> Result<()> {
-    let build = ["build", "--release", "--quiet", "-p", "scenarios", "--features", "planted-bugs", "--bin", "trial"];
+    let build = ["build", "--quiet", "-p", "scenarios", "--features", "planted-bugs", "--bin", "trial"];
     stage("build", || succeed(cargo(root, &build)))?;
-    let trial = target_dir(root).join("release/trial");
+    let trial = target_dir(root).join("debug/trial");
     let call = |words: &[&str]| {
         let mut command = Command::new(&trial);
         command.current_dir(root).args(words);

@@ -1,6 +1,6 @@
 //! Compares what the sentences of a report claim with what nodes and clients observed.
 //!
-//! `SENTENCE_DRAWS=500 cargo test --release -p scenarios --test sentences -- --ignored` examines the catalog and 500 draws.
+//! `SENTENCE_DRAWS=500 cargo test --workspace --test sentences -- --ignored` examines the catalog and 500 draws.
 
 mod account;
 mod life;
