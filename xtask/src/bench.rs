@@ -16,8 +16,8 @@ pub(crate) struct BenchArgs {
     /// The commit to compare with. Its release build is kept as target/bench/HASH/trial
     #[arg(long, value_name = "COMMIT")]
     against: String,
-    /// The Cargo profiles of the working tree: `release`, `dist`, `guided`, or several with commas
-    #[arg(long, value_delimiter = ',', default_value = "release")]
+    /// The Cargo profiles of the working tree: `dev`, `release`, `dist`, `guided`, or several with commas
+    #[arg(long, value_delimiter = ',', default_value = "dev,release")]
     profile: Vec<String>,
     /// Measures this `trial` instead of building the working tree. Can be repeated
     #[arg(long, value_name = "FILE", conflicts_with = "profile")]
@@ -31,6 +31,9 @@ pub(crate) struct BenchArgs {
     /// Runs only every Nth scenario of the catalog
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
     every: u16,
+    /// The number of draws for `swarm`
+    #[arg(long, value_name = "N", default_value_t = DRAWS, value_parser = clap::value_parser!(u32).range(1..))]
+    draws: u32,
     /// The number of partitions for `idle`
     #[arg(long, value_name = "N", default_value_t = IDLE_PARTITIONS)]
     idle_partitions: u32,
@@ -44,7 +47,7 @@ enum Part {
     Run,
     /// One seed for each scenario of the commit's catalog, except those that are slow or fail on purpose
     Catalog,
-    /// 200 draws of the commit's swarm, saved as files
+    /// Draws of the commit's swarm, saved as files
     Swarm,
     /// 200 draws of each build's own swarm, with the time for drawing them
     Draws,
@@ -88,7 +91,7 @@ pub(crate) fn bench(root: &Path, args: &BenchArgs) -> Result<()> {
             Part::Bench => (0..args.rounds).try_for_each(|_| figures(&builds, &mut table)),
             Part::Run => (0..args.rounds).try_for_each(|_| short_and_long(&baseline, &builds, &mut table)),
             Part::Catalog => catalog(&baseline, args.every, &builds, &mut table),
-            Part::Swarm => swarm(&builds, &mut table),
+            Part::Swarm => swarm(args.draws, &builds, &mut table),
             Part::Draws => own_draws(&builds, &mut table),
             Part::Instructions => instructions(&baseline, &builds, &mut table),
             Part::Idle => idle(args.idle_partitions, &builds, &mut table),
@@ -174,12 +177,12 @@ fn catalog(baseline: &Baseline, every: u16, builds: &[Build], table: &mut Table)
 }
 
 /// Each draw runs as in a campaign: with all checks, and without files.
-fn swarm(builds: &[Build], table: &mut Table) -> Result<()> {
+fn swarm(draws: u32, builds: &[Build], table: &mut Table) -> Result<()> {
     if !builds[0].has_flag("explore", "--swarm")? {
         eprintln!("    {} has no swarm", builds[0].name);
         return Ok(());
     }
-    let files = (1..=DRAWS).map(|seed| builds[0].save_draw(seed)).collect::<Result<Vec<_>>>()?;
+    let files = (1..=draws).map(|seed| builds[0].save_draw(seed)).collect::<Result<Vec<_>>>()?;
     let mut totals = vec![(0.0, 0.0); builds.len()];
     for (campaign, turn) in files.chunks(TURN).enumerate() {
         let (seeds, campaign) = (turn.len().to_string(), campaign.to_string());
@@ -192,8 +195,8 @@ fn swarm(builds: &[Build], table: &mut Table) -> Result<()> {
         }
     }
     for (column, (seconds, passes)) in totals.into_iter().enumerate() {
-        table.add("draws of the swarm per CPU-hour", column, f64::from(DRAWS) * 3600.0 / seconds);
-        table.add(&format!("passes among {DRAWS} draws"), column, passes);
+        table.add("draws of the swarm per CPU-hour", column, f64::from(draws) * 3600.0 / seconds);
+        table.add(&format!("passes among {draws} draws"), column, passes);
     }
     Ok(())
 }

@@ -51,7 +51,7 @@ impl Part {
 }
 
 /// The commands that build the two programs, in the order in which they are measured.
-const FIRST_COMMANDS: [&str; 2] = ["trial run leader-crash --seed 42", "broker --version"];
+const FIRST_COMMANDS: [&str; 2] = ["trial run leader-crash --seed 42", "test --workspace"];
 
 pub(crate) fn figures(root: &Path, args: &FiguresArgs) -> Result<()> {
     bench::require_time()?;
@@ -85,7 +85,8 @@ fn measure(root: &Path, commit: &Baseline, part: Part, args: &FiguresArgs) -> Re
     match part {
         Part::Build => first_commands(commit),
         Part::Simulation => {
-            let mut builds = vec![Build::new("`cargo trial`", &program(commit, "trial")?, commit)?];
+            let mut builds = vec![Build::new("`cargo trial`", &trial_of_alias(commit)?, commit)?];
+            builds.push(Build::new("installed", &program(commit, "trial")?, commit)?);
             if !args.no_guided {
                 builds.push(Build::new("guided", &guided_trial(commit, args.guided.as_deref())?, commit)?);
             }
@@ -101,7 +102,12 @@ fn measure(root: &Path, commit: &Baseline, part: Part, args: &FiguresArgs) -> Re
     }
 }
 
-/// The build that the README's commands give.
+fn trial_of_alias(commit: &Baseline) -> Result<PathBuf> {
+    succeed(cargo(&commit.source(), &["build", "--target-dir=target", "-p", "scenarios", "--bin", "trial"]))?;
+    Ok(commit.source().join("target/debug/trial"))
+}
+
+/// The build that `cargo install` gives.
 fn program(commit: &Baseline, name: &str) -> Result<PathBuf> {
     let package = if name == "trial" { "scenarios" } else { "broker-server" };
     succeed(cargo(&commit.source(), &["build", "--release", "--target-dir=target", "-p", package, "--bin", name]))?;
