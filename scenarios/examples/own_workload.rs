@@ -5,7 +5,7 @@
 //! through a [`Session`], which records them for the judge.
 //!
 //! ```text
-//! cargo run --release -p scenarios --example own_workload -- 42
+//! cargo run -p scenarios --example own_workload -- 42
 //! ```
 
 use broker_client::{Acks, Consumer, ConsumerConfig, Producer, ProducerConfig};
