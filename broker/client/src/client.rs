@@ -210,6 +210,12 @@ impl Client {
         self.core.features.transaction_version()
     }
 
+    /// `request.timeout.ms`
+    #[must_use]
+    pub fn request_timeout(&self) -> Duration {
+        self.core.config.request_timeout
+    }
+
     /// Calls `listener` with each further Metadata response, before it is merged into the cache. Only the first
     /// listener is used.
     pub fn on_metadata(&self, listener: impl Fn(&ReceivedMetadata) + Send + Sync + 'static) {

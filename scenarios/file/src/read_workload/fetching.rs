@@ -1,6 +1,6 @@
 //! Reading how consumers fetch.
 
-use crate::quantity::Bytes;
+use crate::quantity::{Bytes, SimDuration};
 use crate::read_values::{read_bytes, read_time};
 use crate::references::{Place, Reference, References};
 use crate::table::{Fields, Value};
@@ -10,6 +10,7 @@ use crate::workload::{AutoOffsetReset, Fetching};
 pub(super) fn read_fetching<'a>(fields: &mut Fields<'a>, references: &References<'a>) -> Fetching {
     let fetch_max_bytes = fields.get("fetch-max-bytes").and_then(|value| read_size(&value));
     let max_partition_fetch_bytes = fields.get("max-partition-fetch-bytes").and_then(|value| read_size(&value));
+    let fetch_max_wait = fields.get("fetch-max-wait").and_then(|value| read_time(&value, 10..=5000));
     Fetching {
         rack: fields.get("rack").and_then(|value| {
             let rack = value.text()?.to_owned();
@@ -28,13 +29,24 @@ pub(super) fn read_fetching<'a>(fields: &mut Fields<'a>, references: &References
         }),
         fetch_max_bytes,
         max_partition_fetch_bytes,
-        fetch_max_wait: fields.get("fetch-max-wait").and_then(|value| read_time(&value, 10..=5000)),
+        fetch_max_wait,
+        request_timeout: read_request_timeout(fields, fetch_max_wait),
         auto_offset_reset: fields.or("auto-offset-reset", AutoOffsetReset::Earliest, |value| {
             value.choice(&[("earliest", AutoOffsetReset::Earliest), ("latest", AutoOffsetReset::Latest)])
         }),
         max_poll_records: fields.get("max-poll-records").and_then(|value| value.integer(1..=10_000)),
         poll_pause: fields.get("poll-pause").and_then(|value| read_time(&value, 1..=60_000)),
     }
+}
+
+/// For clients that fetch. The minimum is above the default of `fetch-max-wait`.
+pub(super) fn read_request_timeout(fields: &mut Fields<'_>, max_wait: Option<SimDuration>) -> Option<SimDuration> {
+    let value = fields.get("request-timeout")?;
+    let timeout = read_time(&value, 600..=30_000)?;
+    if let Some(wait) = max_wait.filter(|wait| timeout <= *wait) {
+        value.contradicts("`request-timeout` must be longer than `fetch-max-wait`", format!("choose more than {wait}"));
+    }
+    Some(timeout)
 }
 
 pub(super) fn read_size(value: &Value<'_>) -> Option<Bytes> {

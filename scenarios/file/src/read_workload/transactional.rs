@@ -1,5 +1,6 @@
 //! Reading the workloads that write in transactions.
 
+use super::fetching::read_request_timeout;
 use super::{read_protocol, read_topic_name, read_topic_name_at};
 use crate::references::{Reference, References};
 use crate::table::{Fields, Value};
@@ -19,6 +20,7 @@ pub(super) fn read_transform<'a>(value: &Value<'a>, references: &References<'a>)
         transactional_id: read_id(&mut fields, defaults.transactional_id),
         batch: fields.or("batch", defaults.batch, |value| value.integer(1..=1000)),
         timeout: fields.or("timeout", defaults.timeout, Value::parse),
+        request_timeout: read_request_timeout(&mut fields, None),
         transaction_version: fields
             .or("transaction-version", defaults.transaction_version, |value| value.integer(0..=2)),
         abort: fields.or("abort", defaults.abort, Value::parse),
@@ -40,6 +42,7 @@ pub(super) fn read_transfer<'a>(value: &Value<'a>, references: &References<'a>) 
         rate: fields.or("rate", defaults.rate, Value::parse),
         transactional_id: read_id(&mut fields, defaults.transactional_id),
         timeout: fields.or("timeout", defaults.timeout, Value::parse),
+        request_timeout: read_request_timeout(&mut fields, None),
         transaction_version: fields
             .or("transaction-version", defaults.transaction_version, |value| value.integer(0..=2)),
         abort: fields.or("abort", defaults.abort, Value::parse),
@@ -72,6 +75,7 @@ pub(super) fn read_list_append<'a>(value: &Value<'a>, references: &References<'a
         rate: fields.or("rate", defaults.rate, Value::parse),
         transactional_id: read_id(&mut fields, defaults.transactional_id),
         timeout: fields.or("timeout", defaults.timeout, Value::parse),
+        request_timeout: read_request_timeout(&mut fields, None),
         transaction_version: fields
             .or("transaction-version", defaults.transaction_version, |value| value.integer(0..=2)),
         abort: fields.or("abort", defaults.abort, Value::parse),

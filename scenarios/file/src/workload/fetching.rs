@@ -27,6 +27,9 @@ pub struct Fetching {
     /// `fetch.max.wait.ms`, from 10ms to 5s. 500ms by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fetch_max_wait: Option<SimDuration>,
+    /// `request.timeout.ms`, from 600ms to 30s, which is the default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request_timeout: Option<SimDuration>,
     /// `max.poll.records`. 500 by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000))]

@@ -32,6 +32,9 @@ pub struct Transform {
     /// `transaction.timeout.ms`.
     #[schemars(default = "default_transaction_timeout")]
     pub timeout: SimDuration,
+    /// `request.timeout.ms`, from 600ms to 30s, which is the default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request_timeout: Option<SimDuration>,
     /// The highest `transaction.version` that the clients use. With 0 or 1, they are clients from before Kafka 4.
     #[schemars(default = "newest_transaction_version", range(max = 2))]
     pub transaction_version: u8,
@@ -63,6 +66,7 @@ impl Transform {
             transactional_id: default_transactional_id(),
             batch: default_batch(),
             timeout: default_transaction_timeout(),
+            request_timeout: None,
             transaction_version: newest_transaction_version(),
             abort: Proportion::default(),
         }
@@ -92,6 +96,9 @@ pub struct Transfer {
     /// `transaction.timeout.ms`.
     #[schemars(default = "default_transaction_timeout")]
     pub timeout: SimDuration,
+    /// `request.timeout.ms`, from 600ms to 30s, which is the default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request_timeout: Option<SimDuration>,
     /// The highest `transaction.version` that the clients use. With 0 or 1, they are clients from before Kafka 4.
     #[schemars(default = "newest_transaction_version", range(max = 2))]
     pub transaction_version: u8,
@@ -114,6 +121,7 @@ impl Transfer {
             rate: default_rate(),
             transactional_id: default_transfer_id(),
             timeout: default_transaction_timeout(),
+            request_timeout: None,
             transaction_version: newest_transaction_version(),
             abort: Proportion::default(),
         }
@@ -152,6 +160,9 @@ pub struct ListAppend {
     /// `transaction.timeout.ms`.
     #[schemars(default = "default_transaction_timeout")]
     pub timeout: SimDuration,
+    /// `request.timeout.ms`, from 600ms to 30s, which is the default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request_timeout: Option<SimDuration>,
     /// The highest `transaction.version` that the clients use. With 0 or 1, they are clients from before Kafka 4.
     #[schemars(default = "newest_transaction_version", range(max = 2))]
     pub transaction_version: u8,
@@ -176,6 +187,7 @@ impl ListAppend {
             rate: default_rate(),
             transactional_id: default_append_id(),
             timeout: default_transaction_timeout(),
+            request_timeout: None,
             transaction_version: newest_transaction_version(),
             abort: Proportion::default(),
             zombies: Proportion::default(),

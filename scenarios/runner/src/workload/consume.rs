@@ -126,7 +126,8 @@ pub(super) async fn keep_busy(env: &SharedEnv, scene: &Scene, time: Duration) {
 #[must_use]
 pub fn consume(env: SharedEnv, scene: Scene, workload: Consume, number: u32) -> Task {
     Box::pin(async move {
-        let client = scene.client(env.clone(), &format!("consumer-{number}"));
+        let config = scene.config_with_timeout(&format!("consumer-{number}"), workload.fetching.request_timeout);
+        let client = scene.client_of(env.clone(), config);
         let mut partitions = Vec::new();
         for topic in workload.topics() {
             let Ok(described) = super::find_topic(&client, &topic.into()).await else { return };

@@ -30,7 +30,10 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupM
         let members = &scene.shared.members;
         let mut orders = members.orders(number);
         let name = Members::name(number);
-        let config = ClientConfig { metadata_max_age: METADATA_MAX_AGE, ..scene.client_config(&name) };
+        let config = ClientConfig {
+            metadata_max_age: METADATA_MAX_AGE,
+            ..scene.config_with_timeout(&name, workload.fetching.request_timeout)
+        };
         let client = scene.client_of(env.clone(), config);
         let mut rng = env.entropy(&format!("workload/{name}"));
         while let Some(order) = next_membership(&mut orders).await {

@@ -18,7 +18,7 @@ const READ: Duration = Duration::from_millis(20);
 pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, id: String, number: u32) -> Task {
     Box::pin(async move {
         let name = format!("appender-{}", number + 1);
-        let client = transactional::client(&env, &scene, &name);
+        let client = transactional::client(&env, &scene, &name, workload.request_timeout);
         let mut topics = Vec::new();
         for topic in &workload.topics {
             let Some(found) = Output::find(&client, topic).await else { return };

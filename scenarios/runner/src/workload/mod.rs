@@ -139,6 +139,12 @@ impl Scene {
         });
     }
 
+    /// The configuration of a client whose workload may set `request-timeout`.
+    fn config_with_timeout(&self, client_id: &str, timeout: Option<scenarios_file::SimDuration>) -> ClientConfig {
+        let usual = self.client_config(client_id);
+        ClientConfig { request_timeout: timeout.map_or(usual.request_timeout, |timeout| timeout.0), ..usual }
+    }
+
     /// The default configuration of a client.
     #[must_use]
     pub fn client_config(&self, client_id: &str) -> ClientConfig {

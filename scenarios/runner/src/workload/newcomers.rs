@@ -23,7 +23,7 @@ pub(crate) async fn abort_and_commit(
     timeout: Duration,
     version: u8,
 ) -> Result<(), String> {
-    let client = transactional::client(env, scene, id);
+    let client = transactional::client(env, scene, id, None);
     let output = Output::find(&client, topic).await.ok_or_else(|| format!("topic {topic} was not found"))?;
     let producers = Producers { env, scene, client: &client, id: id.into(), timeout, version, worked_at: 0.into() };
     let (mut session, mut producer) = producers.next().await;

@@ -21,8 +21,13 @@ const PAUSE: Duration = Duration::from_millis(200);
 const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
 
 /// Creates the client of a workload that writes in transactions.
-pub(super) fn client(env: &SharedEnv, scene: &Scene, name: &str) -> Client {
-    let config = ClientConfig { metadata_max_age: METADATA_MAX_AGE, ..scene.client_config(name) };
+pub(super) fn client(
+    env: &SharedEnv,
+    scene: &Scene,
+    name: &str,
+    timeout: Option<scenarios_file::SimDuration>,
+) -> Client {
+    let config = ClientConfig { metadata_max_age: METADATA_MAX_AGE, ..scene.config_with_timeout(name, timeout) };
     scene.client_of(env.clone(), config)
 }
 
@@ -69,11 +74,16 @@ impl Producers<'_> {
             let session = self.scene.recorder.session();
             started(session);
             self.worked_at.store(self.scene.now().0, Ordering::Relaxed);
+            let request_timeout = self.client.request_timeout();
             let config = TransactionalConfig {
                 transactional_id: self.id.clone(),
                 timeout: self.timeout,
                 max_transaction_version: i16::from(self.version),
-                producer: ProducerConfig { acks_timeout: Duration::from_secs(25), ..ProducerConfig::default() },
+                producer: ProducerConfig {
+                    request_timeout,
+                    acks_timeout: request_timeout * 5 / 6,
+                    ..ProducerConfig::default()
+                },
             };
             let request = InitProducer { transactional_id: self.id.as_str().to_owned(), producer: None, error: None };
             let op = self.scene.recorder.ask(session, self.scene.now(), OpKind::InitProducer(request));

@@ -21,7 +21,7 @@ const MOST: i64 = 20;
 pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transfer, id: String, number: u32, first: u64) -> Task {
     Box::pin(async move {
         let name = format!("bank-{}", number + 1);
-        let client = transactional::client(&env, &scene, &name);
+        let client = transactional::client(&env, &scene, &name, workload.request_timeout);
         let Some(topic) = Output::find(&client, &workload.topic).await else { return };
         let id = id.as_str().into();
         let (timeout, version) = (workload.timeout.0, workload.transaction_version);

@@ -23,7 +23,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transform, id: String,
         let members = &scene.shared.members;
         let mut orders = members.orders(number);
         let name = Members::name(number);
-        let client = transactional::client(&env, &scene, &name);
+        let client = transactional::client(&env, &scene, &name, workload.request_timeout);
         let Some(input) = Output::find(&client, &workload.from).await else { return };
         let Some(output) = Output::find(&client, &workload.to).await else { return };
         let producers = Producers {

@@ -108,7 +108,7 @@ impl Word {
         for (name, property) in properties(table) {
             let (kind, schema) = resolve(property, values);
             let is_required = list(&table["required"]).iter().any(|other| other == name);
-            let field = Field { name, kind, schema, default: &property["default"], is_required };
+            let field = Field { word: self.name, name, kind, schema, default: &property["default"], is_required };
             let entry = values.draw(&field).map(|value| (name.clone(), value));
             if is_required { required.extend(entry) } else { optional.extend(entry) }
         }

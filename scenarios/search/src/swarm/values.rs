@@ -10,6 +10,7 @@ use toml::Value;
 
 /// One argument of a word.
 pub(super) struct Field {
+    pub word: &'static str,
     pub name: &'static str,
     /// The name of its type in the schema, such as `SimDuration`; or else its JSON type, such as `integer`.
     pub kind: &'static str,
@@ -154,6 +155,8 @@ impl<'a> Values<'a> {
             ("heartbeat-interval", _) => (200, 5000),
             ("fetch-max-wait", _) => (100, 3000),
             ("metadata-max-age", _) => (300, 3000),
+            // Only a producer's requests are all small, and never wait for records.
+            ("request-timeout", _) if field.word != "produce" => (10_000, 30_000),
             ("request-timeout", _) => (1000, 30_000),
             ("delivery-timeout", _) => (4000, 120_000),
             ("latency" | "resets", _) => (10, 2000),
