@@ -92,14 +92,12 @@ impl Cleaning {
     }
 
     /// Writes what remains of a group. After an error, or if the log does not take the segment, call [`Self::discard`].
-    pub(crate) async fn rewrite(&mut self, group: Range<usize>) -> Result<CleanedSegment, StorageError> {
+    ///
+    /// Returns `None` for one small, clean segment that loses nothing. With a small map, each of many passes would write it again.
+    pub(crate) async fn rewrite(&mut self, group: Range<usize>) -> Result<Option<CleanedSegment>, StorageError> {
         let offsets = self.facts[group.start].base..self.facts[group.end - 1].end;
-        let env = self.env.clone();
-        let mut segment = Segment::create_as(env.disk(), &self.dir, offsets.start, CLEANED, env.wall()).await?;
-        // An empty index replaces that of the first old segment.
-        if self.segments[group.clone()].iter().any(|old| old.aborted.is_some()) {
-            segment.create_aborted_as(env.disk(), &self.dir, CLEANED).await?;
-        }
+        let may_stay = group.len() == 1 && offsets.end <= self.pass.dirty().start;
+        let mut written = None;
         self.pass.begin_group();
         let last = group.clone().rfind(|number| self.segments[*number].size > 0);
         for number in group.clone() {
@@ -113,18 +111,42 @@ impl Cleaning {
                     kept.extend(cleaned.map_err(|error| self.damaged(number, batch, &error))?);
                 }
                 let bytes: Vec<Bytes> = kept.iter_mut().map(|batch| std::mem::take(&mut batch.parts[0])).collect();
+                let is_whole = ends_group && written.is_none();
+                if may_stay && is_whole && batches.into_iter().map(RecordBatch::into_bytes).eq(bytes.iter()) {
+                    return Ok(None);
+                }
+
+                let segment = match &mut written {
+                    Some(segment) => segment,
+                    None => written.insert(self.create(&group).await?),
+                };
                 self.moved.1 += bytes.iter().map(|part| part.len() as u64).sum::<u64>();
                 if !kept.is_empty() {
                     segment.append(&kept, bytes, self.config.index_interval_bytes).await?;
                 }
             }
         }
+
+        let mut segment = match written {
+            Some(segment) => segment,
+            None => self.create(&group).await?,
+        };
         segment.written_ms = self.facts[group.end - 1].newest;
         segment.seal().await?;
         if !planted(Bug::Z17) {
             segment.sync().await?;
         }
-        Ok(CleanedSegment { segment, offsets })
+        Ok(Some(CleanedSegment { segment, offsets }))
+    }
+
+    async fn create(&self, group: &Range<usize>) -> Result<Segment, StorageError> {
+        let (env, base) = (&self.env, self.facts[group.start].base);
+        let mut segment = Segment::create_as(env.disk(), &self.dir, base, CLEANED, env.wall()).await?;
+        // An empty index replaces that of the first old segment.
+        if self.segments[group.clone()].iter().any(|old| old.aborted.is_some()) {
+            segment.create_aborted_as(env.disk(), &self.dir, CLEANED).await?;
+        }
+        Ok(segment)
     }
 
     /// Removes the files that [`Self::rewrite`] has written.

@@ -25,7 +25,8 @@ async fn clean(
 ) -> Result<Option<Offset>, StorageError> {
     for group in cleaning.map().await? {
         let result = match cleaning.rewrite(group.clone()).await {
-            Ok(segment) => {
+            Ok(None) => continue,
+            Ok(Some(segment)) => {
                 let (swapped, is_swapped) = oneshot::channel();
                 let progress = Progress::Written { segment: Box::new(segment), swapped };
                 let _ = done.send(Done::Cleaning(ticket.clone(), progress)).await;

@@ -31,7 +31,8 @@ async fn clean(env: &MemEnv, log: &mut Log) -> Result<(), StorageError> {
     let mut cleaning = log.cleaning(pass, IoLimits { read_bytes: 200, bytes_per_second: u64::MAX }, || true);
     cleaning.map().await?;
     for group in [0..2, 2..3, 3..4] {
-        let swap = log.replace(cleaning.rewrite(group).await?).unwrap();
+        let Some(segment) = cleaning.rewrite(group).await? else { continue };
+        let swap = log.replace(segment).unwrap();
         remove_retired(env.disk(), &swap.run(env.disk()).await?).await?;
     }
     Ok(())
