@@ -406,6 +406,19 @@ impl HostDisk {
         Some(DiskSnapshot(wanted.into_iter().filter_map(file).collect()))
     }
 
+    pub(crate) fn digests(&self, folder: &str, number_of: &dyn Fn(&str) -> Option<i64>) -> Option<Vec<(i64, u128)>> {
+        let tree = &mut lock(&self.state).tree;
+        let entries = &tree.find(Path::new(folder)).and_then(|inode| tree.dir(inode)).ok()?.entries;
+        let wanted: Vec<_> = entries.iter().filter_map(|(name, inode)| Some((number_of(name)?, *inode))).collect();
+        let digest = |(number, inode)| Some((number, tree.file(inode).ok()?.data.cache.digest()));
+        Some(wanted.into_iter().filter_map(digest).collect())
+    }
+
+    pub(crate) fn read_file(&self, path: &str) -> Option<Bytes> {
+        let tree = &mut lock(&self.state).tree;
+        Some(tree.find(Path::new(path)).and_then(|inode| tree.file(inode)).ok()?.data.cache.read(0, usize::MAX))
+    }
+
     pub(crate) fn last_file(&self, folder: &str, is_wanted: &dyn Fn(&str) -> bool) -> Option<String> {
         let tree = &mut lock(&self.state).tree;
         tree.find(Path::new(folder))

@@ -19,6 +19,8 @@ pub(crate) struct Rope {
     tail: Vec<u8>,
     /// The position of the tail, which is the end of the last chunk.
     tail_at: u64,
+    /// The hash of the content, if it was computed since the last change.
+    digest: Option<u128>,
 }
 
 impl Rope {
@@ -26,7 +28,13 @@ impl Rope {
         self.tail_at + self.tail.len() as u64
     }
 
+    pub(crate) fn digest(&mut self) -> u128 {
+        let digest = self.digest.unwrap_or_else(|| xxhash_rust::xxh3::xxh3_128(&self.read(0, usize::MAX)));
+        *self.digest.insert(digest)
+    }
+
     pub(crate) fn append(&mut self, bytes: Bytes) {
+        self.digest = None;
         if bytes.len() >= KEEP_FROM {
             self.seal();
             self.tail_at += bytes.len() as u64;
@@ -97,6 +105,7 @@ impl Rope {
 
     /// Truncates to `len`, or extends to it with zeros.
     pub(crate) fn set_len(&mut self, len: u64) {
+        self.digest = None;
         let mut missing = len.saturating_sub(self.len());
         while missing > 0 {
             let step = missing.min(ZEROS.len() as u64);
@@ -119,6 +128,7 @@ impl Rope {
 
     /// Writes at a position. Fills a gap between the end and `position` with zeros.
     pub(crate) fn write(&mut self, position: u64, bytes: Bytes) {
+        self.digest = None;
         if bytes.is_empty() {
             return;
         }

@@ -351,6 +351,29 @@ impl World {
         self.0.host(host).disk.folder_snapshot(folder, is_wanted).unwrap_or_default()
     }
 
+    /// The hashes of the files in a folder whose names have a number, in the order of the names. An unchanged file is not read again.
+    #[must_use]
+    pub fn digests(&self, host: HostId, folder: &str, number_of: &dyn Fn(&str) -> Option<i64>) -> Vec<(i64, u128)> {
+        self.0.host(host).disk.digests(folder, number_of).unwrap_or_default()
+    }
+
+    /// The content of a file, with what is not synced yet. `None` if it does not exist.
+    #[must_use]
+    pub fn read_file(&self, host: HostId, path: &str) -> Option<Bytes> {
+        self.0.host(host).disk.read_file(path)
+    }
+
+    /// The work so far, which [`Config::poll_limit`] bounds: the polls of all tasks, and what was charged.
+    #[must_use]
+    pub fn work(&self) -> u64 {
+        self.0.polls()
+    }
+
+    /// Counts a long computation as this many polls.
+    pub fn charge(&self, polls: u64) {
+        self.0.polls.fetch_add(polls, Ordering::Relaxed);
+    }
+
     /// The last name in a folder that is wanted.
     #[must_use]
     pub fn last_file(&self, host: HostId, folder: &str, is_wanted: &dyn Fn(&str) -> bool) -> Option<String> {

@@ -100,6 +100,7 @@ struct Inner {
     segments: LeanMap<Uuid, broker_types::observation::RemoteSegmentChanged>,
     disks: MetadataDisks,
     replays: removals::Replays,
+    stored: removals::Segments,
     settings: settings::Settings,
     mailbox: mailbox::BridgeMailbox,
     damaged: damage::Damage,
@@ -157,6 +158,7 @@ impl Shared {
                 segments: LeanMap::new(),
                 disks: MetadataDisks::default(),
                 replays: removals::Replays::default(),
+                stored: removals::Segments::default(),
                 settings: settings::Settings::default(),
                 mailbox: mailbox::BridgeMailbox::default(),
                 damaged: damage::Damage::default(),
@@ -688,9 +690,6 @@ impl WorldObserver {
     /// Shows the judge the files that a fact is about, while they are still there.
     fn check_files(&self, inner: &mut Inner, fact: &Observation) -> Option<()> {
         let (judge, node, at) = (inner.judge.as_mut()?, self.node, crate::recorder::moment(self.world.now()));
-        let logs = |folder: &str, also: &str| {
-            self.world.files_snapshot(self.host, folder, &|name| name.ends_with(".log") || name.ends_with(also))
-        };
         let rules = |id: TopicIdPartition, decided: Decided| {
             Some(inner.settings.removal_rules(inner.view.names.get(&id.topic)?, node, decided.metadata_end))
         };
@@ -701,16 +700,16 @@ impl WorldObserver {
             }
             Observation::Expired(ref fact) => {
                 let folder = inner.view.folder(node, fact.partition);
-                match removals::segments(&logs(&folder, ".log"), &folder) {
-                    Some(segments) => judge.expired(at, node, fact, rules(fact.partition, fact.decided)?, &segments),
+                match inner.stored.read(&self.world, self.host, &folder) {
+                    Some(segments) => judge.expired(at, node, fact, rules(fact.partition, fact.decided)?, segments),
                     // Bit rot has hit a record, and retention does not read it.
                     None => judge.deletion_requested(fact.partition, fact.until),
                 }
             }
             Observation::Offloaded(ref fact) if !self.is_derived => {
                 let folder = inner.view.folder(node, fact.partition);
-                let segments = removals::segments(&logs(&folder, ".log"), &folder).unwrap_or_default();
-                judge.offloaded(at, node, fact, rules(fact.partition, fact.decided)?, &segments);
+                let segments = inner.stored.read(&self.world, self.host, &folder).unwrap_or_default();
+                judge.offloaded(at, node, fact, rules(fact.partition, fact.decided)?, segments);
             }
             Observation::RemoteSegmentChanged(ref fact) => {
                 let name = inner.view.names.get(&fact.partition.topic)?;
@@ -720,10 +719,10 @@ impl WorldObserver {
             }
             Observation::Cleaned(ref fact) => {
                 let name = inner.view.folder(node, fact.partition);
-                let disk = logs(&name, ".log.cleaned");
-                let new = removals::batches(&disk, &name, fact.from, "log.cleaned");
-                match (removals::segments(&disk, &name), new, rules(fact.partition, fact.decided)) {
-                    (Some(old), Some(new), Some(rules)) => judge.rewritten(at, node, fact, rules, (&old, &new)),
+                let new =
+                    removals::batches(&self.world, self.host, &removals::file_of(&name, fact.from, "log.cleaned"));
+                match (inner.stored.read(&self.world, self.host, &name), new, rules(fact.partition, fact.decided)) {
+                    (Some(old), Some(new), Some(rules)) => judge.rewritten(at, node, fact, rules, (old, &new)),
                     _ => judge.rewritten_unseen(at, fact),
                 }
             }
@@ -817,10 +816,11 @@ impl Observer for WorldObserver {
                     && inner.view.topic_id(broker_types::CoordinatorKind::Share.topic()) == Some(start.partition.topic)
                 {
                     let folder = inner.view.folder(self.node, start.partition);
-                    let files = || self.world.files_snapshot(self.host, &folder, &|name| name.ends_with(".log"));
+                    let stored = std::cell::RefCell::new(&mut inner.stored);
+                    let segments = || Some(stored.borrow_mut().read(&self.world, self.host, &folder)?.to_vec());
                     let own = inner.view.partitions.get(&start.partition).and_then(|state| state.logs.get(&self.node));
                     let committed = own.map_or(Offset::ZERO, |log| log.high_watermark);
-                    judge.pruned(at, self.node, start, committed, &|| removals::segments(&files(), &folder));
+                    judge.pruned(at, self.node, start, committed, &segments);
                 }
                 if let Observation::LogLoaded(log) = &fact
                     && inner.damaged.take(self.node, log)

@@ -8,25 +8,55 @@ use broker_types::{LeaderEpoch, Offset, OffsetAndEpoch};
 use broker_wire::record_batch::{Record, RecordBatch, split_batches, split_fetched_batches};
 use broker_wire::records::metadata::MetadataRecord;
 use checker::{StoredBatch, StoredRecord, StoredSegment};
-use sim::DiskSnapshot;
+use sim::{DiskSnapshot, HostId, World};
 use std::error::Error;
 use std::hash::{Hash, Hasher};
 
 /// The most that the records of one batch may take.
 const BATCH_BYTES: usize = 1 << 30;
+/// The judge goes through this many decoded batches in the time of one step of a task.
+const JUDGED_PER_STEP: usize = 8;
 /// The type of an abort marker, in the key of its record.
 const ABORT: [u8; 2] = [0, 0];
 
-/// The segments of a partition; `None` if one is damaged, which other checks report.
-pub(super) fn segments(disk: &DiskSnapshot, folder: &str) -> Option<Vec<StoredSegment>> {
-    let bases = named(disk, folder, ".log").into_iter().map(Offset);
-    bases.map(|base| Some(StoredSegment { base, batches: batches(disk, folder, base, "log")? })).collect()
+/// The segments of each replica as the judge last read them. A cleaner changes one at a time, and the judge needs all of them each time.
+#[derive(Default)]
+pub(super) struct Segments {
+    /// By host and folder, with the hash of each file.
+    logs: LeanMap<(HostId, String), (Vec<StoredSegment>, Vec<u128>)>,
 }
 
-/// The batches in the file of a segment with this suffix.
-pub(super) fn batches(disk: &DiskSnapshot, folder: &str, base: Offset, suffix: &str) -> Option<Vec<StoredBatch>> {
-    let bytes = disk.read(&format!("{folder}{:020}.{suffix}", base.0))?;
-    split_fetched_batches(bytes).ok()?.iter().map(stored).collect()
+impl Segments {
+    /// The segments of a partition; `None` if one is damaged, which other checks report.
+    pub(super) fn read(&mut self, world: &World, host: HostId, folder: &str) -> Option<&[StoredSegment]> {
+        let (segments, digests) = self.logs.entry((host, folder.to_owned())).or_default();
+        let mut known = std::mem::take(segments).into_iter().zip(std::mem::take(digests)).peekable();
+        for (base, digest) in world.digests(host, folder, &|name| name.strip_suffix(".log")?.parse().ok()) {
+            let base = Offset(base);
+            while known.next_if(|(old, _)| old.base < base).is_some() {}
+            let segment = match known.next_if(|(old, had)| (old.base, *had) == (base, digest)) {
+                Some((unchanged, _)) => unchanged,
+                None => StoredSegment { base, batches: batches(world, host, &file_of(folder, base, "log"))? },
+            };
+            segments.push(segment);
+            digests.push(digest);
+        }
+
+        let count: usize = segments.iter().map(|segment| segment.batches.len()).sum();
+        world.charge((segments.len() + count / JUDGED_PER_STEP) as u64);
+        Some(segments)
+    }
+}
+
+pub(super) fn file_of(folder: &str, base: Offset, suffix: &str) -> String {
+    format!("{folder}{:020}.{suffix}", base.0)
+}
+
+/// The batches in a file.
+pub(super) fn batches(world: &World, host: HostId, path: &str) -> Option<Vec<StoredBatch>> {
+    let batches = split_fetched_batches(world.read_file(host, path)?).ok()?;
+    world.charge(batches.len() as u64);
+    batches.iter().map(stored).collect()
 }
 
 pub(super) fn stored(batch: &RecordBatch) -> Option<StoredBatch> {

@@ -1,6 +1,6 @@
 //! Tiered storage in a simulated cluster: its settings, and the wait for its work at the end of a run.
 
-use super::{Cluster, Inner, objects, removals};
+use super::{Cluster, Inner, objects};
 use crate::recorder::moment;
 use crate::time_limits::millis;
 use broker_types::observation::RemoteState;
@@ -96,7 +96,7 @@ impl Cluster {
     }
 
     fn backlogs(&self, inner: &mut Inner, wall_ms: i64) -> Vec<(TopicIdPartition, Option<String>)> {
-        let Inner { view, settings, judge: Some(judge), segments, .. } = inner else { return Vec::new() };
+        let Inner { view, settings, judge: Some(judge), segments, stored, .. } = inner else { return Vec::new() };
         let all = view.partitions.iter().filter(|(_, state)| state.leader.is_some() || state.replicas.is_empty());
         let backlogs = all.filter_map(|(id, state)| {
             let name = view.names.get(&id.topic)?;
@@ -106,8 +106,13 @@ impl Cluster {
             }
             let backlog = state.isr.iter().find_map(|node| {
                 let folder = view.folder(*node, *id);
-                let files = self.world.files_snapshot(self.hosts[node], &folder, &|name| name.ends_with(".log"));
-                judge.replica_backlog(*node, *id, rules(*node), wall_ms, &removals::segments(&files, &folder)?)
+                judge.replica_backlog(
+                    *node,
+                    *id,
+                    rules(*node),
+                    wall_ms,
+                    stored.read(&self.world, self.hosts[node], &folder)?,
+                )
             });
             Some((*id, backlog))
         });
