@@ -66,6 +66,6 @@ pub use steps::removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment,
 pub use steps::restart::StoredReplica;
 pub use steps::tiers::copies::StoredCopy;
 pub use verdict::{
-    AllowedFinding, CheckOutcome, CheckResult, NO_EVIDENCE, Progress, Subject, Verdict, Violation, verdict,
+    AllowedFinding, CheckOutcome, CheckResult, NO_EVIDENCE, Progress, Subject, Verdict, Violation, WORK_LIMIT, verdict,
 };
 pub use white_box::WhiteBox;

@@ -28,8 +28,10 @@ pub(crate) trait KafkaCheckResult {
     );
 }
 
-/// The key of [`CheckResult::not_judged`] for cases whose evidence the judge lacks. The other keys are names of reasons.
+/// The key of [`CheckResult::not_judged`] for cases whose evidence the judge lacks.
 pub const NO_EVIDENCE: &str = "no-evidence";
+/// The key for what a run has left out to stay within its budget. The other keys are names of reasons.
+pub const WORK_LIMIT: &str = "work-limit";
 
 /// Only this many violations of a check are examined for [`Context::keeps_each_place`].
 const MAX_PLACED: u64 = 10_000;

@@ -110,7 +110,7 @@ impl NotJudged {
     /// Adds the cases of one run.
     pub fn add(&mut self, cases: &BTreeMap<String, u64>) {
         self.runs += u64::from(!cases.is_empty());
-        self.runs_with_loss += u64::from(cases.keys().any(|reason| reason != checker::NO_EVIDENCE));
+        self.runs_with_loss += u64::from(cases.keys().any(|reason| checker::Reason::find(reason).is_some()));
         for (reason, count) in cases {
             let sum = self.cases.entry(reason.clone()).or_default();
             *sum = sum.saturating_add(*count);

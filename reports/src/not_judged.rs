@@ -24,7 +24,11 @@ pub(crate) fn sentences(checks: &[CheckLine]) -> Vec<String> {
             0 => String::new(),
             more => format!(" and {} more", number(more as u64)),
         };
-        let why = if reason == checker::NO_EVIDENCE { "" } else { ", where Kafka promises nothing after this loss" };
+        let why = match reason {
+            checker::NO_EVIDENCE => "",
+            checker::WORK_LIMIT => ", because the run was cut short",
+            _ => ", where Kafka promises nothing after this loss",
+        };
         format!("Not judged ({reason}): {cases} of {}{more}{why}.", named.join(", "))
     };
     reasons.into_iter().map(sentence).collect()

@@ -311,6 +311,7 @@ fn read_run(value: &Value<'_>) -> Option<Run> {
             value.choice(&[("recoverable", Budget::Recoverable), ("none", Budget::None)])
         }),
         heal: fields.or("heal", defaults.heal, |value| value.choice(&[("all", Heal::All), ("core", Heal::Core)])),
+        max_work: fields.get("max-work").and_then(|value| value.integer(10_000..=50_000_000)),
     };
     fields.finish();
     Some(run)

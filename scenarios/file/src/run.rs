@@ -19,11 +19,21 @@ pub struct Run {
     pub budget: Budget,
     /// What recovers at the end of the run.
     pub heal: Heal,
+    /// The most work that the run may take, in steps of its tasks. A run that needs more is inconclusive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 10_000, max = 50_000_000))]
+    pub max_work: Option<u64>,
 }
 
 impl Default for Run {
     fn default() -> Self {
-        Run { duration: SimDuration::from_secs(60), seed: None, budget: Budget::Recoverable, heal: Heal::All }
+        Run {
+            duration: SimDuration::from_secs(60),
+            seed: None,
+            budget: Budget::Recoverable,
+            heal: Heal::All,
+            max_work: None,
+        }
     }
 }
 

@@ -48,7 +48,7 @@ pub(super) fn world_config(scenario: &Scenario, behavior: &Behavior) -> sim::Con
         config.disk.capacity = capacity.0.saturating_add(behavior.reserved_bytes);
     }
     config.clock.max_skew = Duration::from_millis(50);
-    config.poll_limit = Some(50_000_000);
+    config.poll_limit = Some(super::work::limit(scenario));
     config.time_limit = Some(rules::longest_run(scenario));
     config
 }

@@ -1,6 +1,7 @@
 //! Gathers the evidence of a run, however far it came.
 
 use super::time_limits;
+use super::work::Cut;
 use crate::cluster::{NodeSoftware, Shared};
 use crate::recorder::Recorder;
 use broker_types::{ErrorCode, TopicIdPartition};
@@ -27,6 +28,7 @@ pub(super) struct Evidence {
     pub(super) boot_failed: bool,
     /// Why a part of the evidence is missing.
     pub(super) stuck: Option<String>,
+    pub(super) cut: Option<Cut>,
 }
 
 /// What the phases have recorded so far. It outlives the simulated world.
@@ -36,12 +38,13 @@ pub(super) struct Notes {
     pub(super) shared: Arc<Shared>,
     pub(super) faults: Vec<FaultLine>,
     pub(super) expected_by: Option<CheckResult>,
+    pub(super) cut: Option<Cut>,
 }
 
 impl Notes {
     pub(super) fn new(context: Context, software: Arc<dyn NodeSoftware>) -> Self {
         let shared = Shared::with_software(WhiteBox::new(context), software);
-        Notes { recorder: Recorder::default(), shared, faults: Vec::new(), expected_by: None }
+        Notes { recorder: Recorder::default(), shared, faults: Vec::new(), expected_by: None, cut: None }
     }
 
     /// Ends the checks of observations, and checks `end`. `read` are the partitions that the final reads have finished.
@@ -51,7 +54,7 @@ impl Notes {
         mut end: EndState,
         read: BTreeSet<TopicIdPartition>,
     ) -> Evidence {
-        let Notes { recorder, shared, faults, expected_by } = self.clone();
+        let Notes { recorder, shared, faults, expected_by, cut } = self.clone();
         let producers = scenario.workloads.iter().map(|workload| match workload {
             Workload::Transfer(workload) => u64::from(workload.clients),
             Workload::ListAppend(workload) => u64::from(workload.clients),
@@ -86,6 +89,7 @@ impl Notes {
             in_sync: None,
             boot_failed: false,
             stuck: None,
+            cut,
         }
     }
 

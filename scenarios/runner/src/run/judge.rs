@@ -63,10 +63,14 @@ pub(super) fn judge(
     // Clients are not blamed for what a broken cluster did to them.
     let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
     let seen = Seen { history: &history, details: &details, ctx: &evidence.context };
-    let Judged { checks: of_application, gaps, lines, entries, marks } = clients.judge(&seen, cluster_failed);
+    let Judged { checks: of_application, mut gaps, lines, entries, marks } = clients.judge(&seen, cluster_failed);
     checks.extend(of_application);
     let (of_threads, about_agent) = evidence.shared.threads(|threads| (threads.check(), threads.remark()));
     checks.extend(of_threads);
+    if let Some(cut) = evidence.cut {
+        cut.mark(&mut checks);
+        gaps.insert(0, cut.reason());
+    }
     checks.lean_sort_by(|a, b| a.id.cmp(&b.id));
 
     // A run without a violation passes only if it did what its scenario is about.

@@ -29,6 +29,7 @@ mod shares;
 
 mod traffic;
 mod wait;
+mod work;
 
 pub use clients::{Clients, Judged, Seen};
 pub use needs::{MAX_MEMORY, has_short_end, requests_of, unmet_needs};

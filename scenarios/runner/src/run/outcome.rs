@@ -4,6 +4,7 @@ use super::clients::Clients;
 use super::evidence::{Evidence, Notes};
 use super::judge::judge;
 use super::options::Options;
+use super::work::Cut;
 use crate::recorder::moment;
 use checker::{Context, Verdict};
 use reports::{RunReport, Timeline};
@@ -47,6 +48,9 @@ pub(super) fn report(
             cut_off(&Notes::new(Context::default(), notes.shared.software().clone()), "the runner panicked")
         }
         RunEnd::TimeLimit => cut_off(notes, "the run exceeded its limit of simulated time"),
+        RunEnd::PollLimit if scenario.run.max_work.is_some() => {
+            Evidence { cut: Some(Cut::FinalChecks), stuck: None, ..cut_off(notes, &Cut::FinalChecks.reason()) }
+        }
         RunEnd::PollLimit => cut_off(notes, "tasks ran without end while simulated time stood still"),
         RunEnd::Stuck => cut_off(notes, "all tasks waited for each other"),
     };

@@ -2,6 +2,7 @@
 
 use super::clients::Clients;
 use super::setup::Setup;
+use super::work;
 use crate::cluster::node_name;
 use crate::faults::Faults;
 use crate::nemesis::Schedule;
@@ -74,6 +75,10 @@ impl Clients for Workloads {
             loop {
                 traffic.check_conditions(start);
                 if world.now() >= end {
+                    return Ok(traffic.faults);
+                }
+                if work::ends_traffic(&setup.scenario, world) {
+                    setup.notes().cut = Some(work::Cut::Traffic(setup.scene.now()));
                     return Ok(traffic.faults);
                 }
                 let next = traffic.conditions.peek().map_or(end, |(time, _)| start + time.0);

@@ -21,6 +21,8 @@ pub const SCHEMA: &str = "kafka-trial/explore/v1";
 
 /// A campaign is inconclusive if this many percent of the swarm's runs are.
 const INCONCLUSIVE_PERCENT: u64 = 5;
+/// The same if more than this many percent have used up their budget. Otherwise a node that spins could hide among them.
+const OVER_BUDGET_PERCENT: u64 = 1;
 /// The most seeds of inconclusive runs that a summary lists.
 const LISTED_SEEDS: usize = 1000;
 
@@ -114,6 +116,8 @@ pub struct Summary {
     pub with_effect: u64,
     /// The number of runs whose scenario the swarm drew.
     pub drawn: u64,
+    /// Those of them that were cut short by `max-work`.
+    pub over_budget: u64,
     /// The inconclusive ones among them, by signature.
     pub inconclusive: BTreeMap<String, Failure>,
     /// The lowest seeds of those, in hex.
@@ -145,6 +149,7 @@ impl Summary {
         self.executed.extend(&record.executed);
         self.with_effect += u64::from(record.faults.values().any(|took_effect| *took_effect));
         self.drawn += u64::from(record.drawn);
+        self.over_budget += u64::from(record.drawn && record.not_judged.contains_key(checker::WORK_LIMIT));
         *self.verdicts.entry(record.verdict.clone()).or_default() += 1;
         let scenario = self.scenarios.entry(record.scenario.clone()).or_default();
         let took = Duration::from_micros(record.took_us);
@@ -271,6 +276,10 @@ impl Summary {
         self.inconclusive_runs() * 100 >= self.drawn.max(1) * INCONCLUSIVE_PERCENT
     }
 
+    fn has_too_many_over_budget(&self) -> bool {
+        self.over_budget * 100 > self.drawn * OVER_BUDGET_PERCENT
+    }
+
     /// Every kind of fault that this build can cause, also those that no run had.
     fn all_faults(&self) -> BTreeMap<String, FaultRuns> {
         let mut faults = self.faults.clone();
@@ -294,6 +303,7 @@ impl Summary {
             _ if self.violations > 0 && !self.tally.excuses_violations() => 10,
             _ if self.open_failures().next().is_some()
                 || self.not_compared.0 > 0
+                || self.has_too_many_over_budget()
                 || self.has_too_many_inconclusive() =>
             {
                 11
@@ -350,6 +360,14 @@ impl Summary {
                 self.inconclusive_runs(),
                 counted(self.drawn, "run"),
                 100.0 * self.inconclusive_share(),
+            ));
+        }
+        if self.over_budget > 0 {
+            let lines = if self.has_too_many_over_budget() { &mut gaps } else { &mut remarks };
+            lines.push(format!(
+                "The budget of work ran out in {} of {}; a pass allows {OVER_BUDGET_PERCENT} %.",
+                self.over_budget,
+                counted(self.drawn, "run"),
             ));
         }
         remarks.extend(
@@ -460,6 +478,7 @@ impl Summary {
             "swarm": (self.drawn > 0).then(|| json!({
                 "runs": self.drawn,
                 "inconclusive_runs": self.inconclusive_runs(),
+                "over_budget_runs": self.over_budget,
                 "inconclusive_share": self.inconclusive_share(),
                 "inconclusive_seeds": self.inconclusive_seeds,
                 "inconclusive": self.inconclusive.values().map(group).collect::<Vec<_>>(),
