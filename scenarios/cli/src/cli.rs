@@ -475,6 +475,9 @@ pub struct ExploreArgs {
     /// Draws a new scenario for each seed. That includes the cluster, its settings, the workloads and the faults.
     #[arg(long, conflicts_with = "scenarios", env = "TRIAL_SWARM")]
     pub swarm: bool,
+    /// Like --swarm, but draws only storms: small clusters with short timeouts, and a fault about each second.
+    #[arg(long, conflicts_with_all = ["scenarios", "tags", "compare", "crash_points", "corpus", "config"])]
+    pub(crate) storms: bool,
     /// Keeps the draws that reach something rare in this folder, and lets every other run start from one. With --kafka, it only runs
     /// what the folder has, the rarest first.
     #[arg(long, value_name = "DIR", requires = "swarm", conflicts_with = "scenarios")]

@@ -37,6 +37,19 @@ impl Named {
         Named { scenario, named: swarm::NAME.to_owned(), flags: Vec::new() }
     }
 
+    /// The swarm, with only those seeds that draw a storm.
+    #[doc(hidden)]
+    pub fn storms() -> Self {
+        let mut storms = Named::swarm();
+        storms.scenario.tags.push(swarm::storm::TAG.to_owned());
+        storms
+    }
+
+    #[doc(hidden)]
+    pub fn has_only_storms(&self) -> bool {
+        !self.scenario.tags.is_empty() && self.is_swarm()
+    }
+
     #[doc(hidden)]
     pub fn on(mut self, software: &Software) -> Self {
         self.scenario.cluster.software = software.clone();
@@ -48,6 +61,7 @@ impl Named {
         // Its settings are those that each draw keeps.
         let mut bare = Named::swarm().on(&self.scenario.cluster.software).scenario;
         bare.cluster.config.clone_from(&self.scenario.cluster.config);
+        bare.tags.clone_from(&self.scenario.tags);
         self.named == swarm::NAME && self.scenario == bare
     }
 
@@ -113,6 +127,8 @@ pub struct Identity {
     /// Its faults are drawn for an application, and each of its shards has run 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_hunt: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_only_storms: bool,
 }
 
 impl Identity {
@@ -149,6 +165,7 @@ impl Plan {
             seed: self.seed,
             needs_each: self.needs_each,
             is_hunt: false,
+            has_only_storms: self.scenarios.iter().any(Named::has_only_storms),
             shard: self.shard,
             changed_methods: self
                 .scenarios
@@ -186,7 +203,13 @@ impl Plan {
     #[must_use]
     pub fn run(&self, k: u64) -> (&Named, u64) {
         let at = usize::try_from(k % self.scenarios.len() as u64).unwrap_or(0);
-        (&self.scenarios[at], self.seed.unwrap_or(seed_of(self.campaign, k / self.settings.len().max(1) as u64)))
+        let named = &self.scenarios[at];
+        let mut seed = self.seed.unwrap_or(seed_of(self.campaign, k / self.settings.len().max(1) as u64));
+        // The seed alone must draw the storm again.
+        while named.has_only_storms() && !swarm::storm::is_drawn(seed) {
+            seed = seed_of(seed, k);
+        }
+        (named, seed)
     }
 }
 

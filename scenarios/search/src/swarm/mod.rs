@@ -3,7 +3,7 @@
 //! Each feature is on in some draws and off in the others, because one feature can hide the bugs of another: a broker that
 //! crashes every second never reaches a timeout.
 //!
-//! Most draws have one [theme](themes), and the others mix all features. Settings come from the tables of broker and topic keys ([`settings`]). Workloads and
+//! A draw is a [`storm`], has one [theme](themes), or mixes all features. For the last two, settings come from the tables of broker and topic keys ([`settings`]). Workloads and
 //! faults come from the schema of scenario files ([`grammar`]), with a value for each field by its type ([`values`]). The
 //! parser decides what is valid, so each draw is a file that a user could have written.
 
@@ -20,6 +20,7 @@ mod safety;
 mod settings;
 mod shares;
 mod software;
+pub(crate) mod storm;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -47,12 +48,19 @@ pub(crate) const VARIANT: &str = "variant";
 
 /// The share of mixed draws with at most one fault, in percent. Each further fault would start the judge's time limits again.
 const CALM_CHANCE: u64 = 15;
+/// The budget of a draw. docs/SWARM.md compares it with the usual work.
+const MAX_WORK: u64 = 20_000_000;
 /// The distance between the corners of two turns: a prime, so that they reach all, and neighbors have other themes.
 const STRIDE: usize = 1009;
 
 /// Returns the scenario of this seed, which is also the seed of its run.
 #[must_use]
 pub fn draw(seed: u64) -> Scenario {
+    if storm::is_drawn(seed) { storm::draw(seed) } else { draw_features(seed) }
+}
+
+/// A draw that is not a storm.
+fn draw_features(seed: u64) -> Scenario {
     let theme = theme_of(seed);
     draw_with(seed, theme, theme.and_then(|theme| Corner::draw(theme, &mut Dice::new(seed, "corner"))))
 }
@@ -115,6 +123,7 @@ fn draw_with(seed: u64, theme: Option<&'static Theme>, corner: Option<&Corner>) 
     scenario
 }
 
+/// Sets what each draw asks, and how much it may cost.
 fn expect(scenario: &mut Scenario, allowed: Allowed) {
     let question = match allowed {
         Allowed::Counted => "Is everything that these faults lose a loss that Kafka documents?",
@@ -122,6 +131,7 @@ fn expect(scenario: &mut Scenario, allowed: Allowed) {
     };
     (scenario.question, scenario.answer) = (question.to_owned(), "Yes".to_owned());
     scenario.expect.allowed = allowed;
+    scenario.run.max_work = Some(MAX_WORK);
 }
 
 /// A drawn scenario with its file.

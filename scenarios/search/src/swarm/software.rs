@@ -1,7 +1,7 @@
 //! Draws that fit a broker.
 
 use super::cleanup::IDLE_INTERVAL;
-use super::{Dice, Safety, kept, upgrades};
+use super::{Dice, Safety, kept, storm, upgrades};
 use scenarios_apache::Apache;
 use scenarios_file::{Config, ConfigValue, Scenario, Software};
 use scenarios_runner::run::{has_short_end, requests_of};
@@ -9,6 +9,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The most scenarios that the swarm draws to find one that fits.
 const MAX_DRAWS: u64 = 100_000;
+/// If none of this many storms fits a team's settings, the seed gets another kind of draw.
+const MAX_STORMS: u64 = 100;
 /// A team's settings must fit one of this many.
 const SAMPLE: u64 = 300;
 /// The share of seeds that get a small draw on Apache Kafka, in percent. Each of its nodes costs CPU time even while it is idle.
@@ -30,7 +32,7 @@ fn attempt(software: &Software, kept: &Config, seed: u64, must_be_small: bool) -
     if must_be_small && !is_small(&super::frame(seed, super::theme_of(seed)).0) {
         return None;
     }
-    let draw = adapt(software, kept, super::draw(seed), seed)?;
+    let draw = adapt(software, kept, super::draw_features(seed), seed)?;
     (!must_be_small || is_small(&draw) && has_short_end(&draw) && requests_of(&draw) <= SMALL_REQUESTS).then_some(draw)
 }
 
@@ -39,6 +41,9 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
     // A follower of Apache Kafka may learn a high watermark only with the next record.
     if software.is_derived {
         draw.cluster.config.retain(|key, value| key != IDLE_INTERVAL || *value != ConfigValue::Integer(0));
+    }
+    if software.apache.is_some() && storm::is_storm(&draw) {
+        storm::add_apache_timers(&mut draw);
     }
     kept::apply(&mut draw, kept);
     if software.has_upgrade() {
@@ -66,10 +71,12 @@ pub fn can_keep(software: &Software, kept: &Config) -> bool {
 /// The scenario of the swarm for a seed: the first draw that this broker can run with the `kept` settings.
 pub fn draw_for(software: &Software, kept: &Config, seed: u64) -> Scenario {
     let is_small = software.apache.is_some() && Dice::new(seed, "size").percent(SMALL_CHANCE);
-    let found = (0..MAX_DRAWS).find_map(|nth| {
-        let own_seed = if nth == 0 { seed } else { xxh3_64_with_seed(&nth.to_le_bytes(), seed) };
-        attempt(software, kept, own_seed, is_small && nth < SMALL_DRAWS)
-    });
+    let own_seed = |nth: u64| if nth == 0 { seed } else { xxh3_64_with_seed(&nth.to_le_bytes(), seed) };
+    let storms = if storm::is_drawn(seed) { MAX_STORMS } else { 0 };
+    let found =
+        (0..storms).map(own_seed).find_map(|seed| adapt(software, kept, storm::draw(seed), seed)).or_else(|| {
+            (0..MAX_DRAWS).find_map(|nth| attempt(software, kept, own_seed(nth), is_small && nth < SMALL_DRAWS))
+        });
 
     let mut scenario = found.expect("enough draws fit");
 
@@ -91,7 +98,8 @@ mod tests {
         let (software, folder) =
             (Software { apache: Some(kafka.clone()), is_derived: true }, tempfile::tempdir().unwrap());
         // Small draws are some of these, but the search for them is slow in a debug build.
-        let draws = (5000..MAX_DRAWS).filter_map(|seed| Some((seed, attempt(&software, &Config::new(), seed, false)?)));
+        let draws = (5000..MAX_DRAWS)
+            .filter_map(|seed| Some((seed, adapt(&software, &Config::new(), crate::swarm::draw(seed), seed)?)));
         for (seed, draw) in draws.take(200) {
             assert_eq!(draw.to_toml().parse::<Scenario>().unwrap().to_toml(), draw.to_toml());
             for node in draw.cluster.node_ids() {

@@ -3,11 +3,11 @@ use broker_types::lean::LeanSet;
 use scenarios_file::{ACTIONS, ConfigScope};
 use std::sync::LazyLock;
 
-static DRAWS: LazyLock<Vec<Scenario>> = LazyLock::new(|| (0..400).map(draw).collect());
+static DRAWS: LazyLock<Vec<Scenario>> = LazyLock::new(|| (0..400).map(draw_features).collect());
 
 #[test]
 fn each_draw_is_a_file_that_can_run() {
-    for scenario in DRAWS.iter() {
+    for scenario in DRAWS.iter().chain(&Vec::from_iter((0..60).map(storm::draw))) {
         let text = scenario.to_toml();
         assert_eq!(scenarios_file::parse(NAME, &text).as_ref().ok(), Some(scenario), "{text}");
         assert!(
@@ -20,7 +20,7 @@ fn each_draw_is_a_file_that_can_run() {
             "{text}"
         );
     }
-    assert_eq!(draw(7), DRAWS[7]);
+    assert_eq!(draw_features(7), DRAWS[7]);
 }
 
 #[test]

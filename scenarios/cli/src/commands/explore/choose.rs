@@ -84,6 +84,9 @@ pub(super) fn select_with_settings(
     application: Option<&Application>,
     common: &Common,
 ) -> Result<Vec<Named>, ExitCode> {
+    if args.storms && application.is_none() {
+        return with_settings(vec![Named::storms()], &args.settings, &|_| true);
+    }
     if application.is_some() && args.scenarios.is_empty() && args.tags.is_empty() && !args.swarm {
         return Err(refuse("name the scenarios for the command, or let `hunt --simulated` draw its faults", USAGE));
     }
