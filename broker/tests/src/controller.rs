@@ -1,6 +1,6 @@
 //! Tests of the controller's rules, with several controllers that share one log, and random histories.
 
-mod bench;
+pub(crate) mod bench;
 mod eligible;
 mod histories;
 mod reassignment;

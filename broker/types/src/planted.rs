@@ -39,6 +39,8 @@ bugs! {
     A07,
     /// A failed log directory takes the replicas of the others offline (KIP-858).
     A08,
+    /// A leader shrinks its ISR before it has a higher `min.insync.replicas` (KIP-966).
+    A09,
     /// A leader keeps an outdated partition epoch (KAFKA-2729).
     C09,
     /// The log of a deleted topic is taken for a new one (KAFKA-14616).

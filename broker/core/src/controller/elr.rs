@@ -6,9 +6,18 @@
 //!
 //! This is safe as long as no leader uses a lower minimum than the controller. The controller therefore uses only values
 //! from the metadata log, and single brokers cannot have a value of their own there.
+//!
+//! # Difference from Kafka
+//!
+//! A higher minimum also raises the partition epochs, so that a leader cannot change its ISR until it has that minimum. Otherwise:
+//!
+//! 1. The minimum rises from 1 to 2, and the leader's metadata is late.
+//! 2. The leader removes its follower. The controller agrees, and keeps the follower eligible.
+//! 3. The leader commits alone by the old minimum, and crashes. The follower is elected without those records.
 
 use super::{Active, ControllerConfig, Refusal};
 use crate::metadata::{ELIGIBLE_LEADERS, MetadataImage, PartitionRegistration};
+use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerId, ErrorCode, TopicId};
 use broker_wire::records::metadata::{
     ConfigRecord, ConfigResource, ConfigResourceType, MetadataRecord, PartitionChangeRecord,
@@ -28,18 +37,21 @@ pub(super) fn after(
     replicas: &[BrokerId],
     isr: &[BrokerId],
 ) -> Vec<BrokerId> {
-    // A partition with an empty ISR keeps its candidates when the feature is turned off.
-    let min_isr = if is_enabled(image) { min_isr(image, topic).min(replicas.len()) } else { 1 };
-    if isr.len() >= min_isr {
+    if isr.len() >= min_isr(image, topic, replicas) {
         return Vec::new();
     }
     let has_committed = |replica: &BrokerId| before.isr.contains(replica) || before.elr.contains(replica);
     replicas.iter().copied().filter(|replica| has_committed(replica) && !isr.contains(replica)).collect()
 }
 
-fn min_isr(image: &MetadataImage, topic: TopicId) -> usize {
+/// Replicas that leave a smaller ISR than this stay eligible.
+fn min_isr(image: &MetadataImage, topic: TopicId, replicas: &[BrokerId]) -> usize {
+    // A partition with an empty ISR keeps its candidates when the feature is turned off.
+    if !is_enabled(image) {
+        return 1;
+    }
     let own = image.topic(topic).and_then(|topic| configured(image, &ConfigResource::topic(&topic.name)));
-    own.or_else(|| configured(image, &ConfigResource::all_brokers())).unwrap_or(1).max(1)
+    own.or_else(|| configured(image, &ConfigResource::all_brokers())).unwrap_or(1).max(1).min(replicas.len())
 }
 
 fn configured(image: &MetadataImage, resource: &ConfigResource) -> Option<usize> {
@@ -71,6 +83,14 @@ impl Active {
                 let record = PartitionChangeRecord::new(id.topic, id.partition);
                 following
                     .push(MetadataRecord::PartitionChange(PartitionChangeRecord { elr: Some(Vec::new()), ..record }));
+            }
+        }
+
+        let image = self.image_after(&[records, &following].concat());
+        for (id, partition) in image.partitions().filter(|(_, partition)| partition.leader.is_some()) {
+            let [old, new] = [self.image(), &image].map(|image| min_isr(image, id.topic, &partition.replicas));
+            if new > old && !planted(Bug::A09) {
+                following.push(MetadataRecord::PartitionChange(PartitionChangeRecord::new(id.topic, id.partition)));
             }
         }
         following

@@ -153,7 +153,7 @@ pub enum Output {
         epoch: LeaderEpoch,
         /// Offset of the first record.
         base: Offset,
-        /// At least one record, at most `max_batch_records`.
+        /// At least one record, at most `max_batch_records` beside those that only raise a partition epoch.
         records: Vec<MetadataRecord>,
     },
     Reply {
@@ -448,7 +448,9 @@ impl Active {
     /// Writes records, in as many batches as they need.
     fn propose(&mut self, config: &ControllerConfig, mut records: Vec<MetadataRecord>, out: &mut Vec<Output>) {
         while !records.is_empty() {
-            let rest = records.split_off(records.len().min(config.max_batch_records));
+            let mut counted = (0..records.len()).filter(|index| !only_raises_epoch(&records[*index]));
+            let end = counted.nth(config.max_batch_records).unwrap_or(records.len());
+            let rest = records.split_off(end);
             let Batch { epoch, base, records: proposed, .. } = self.log.propose(records);
             out.push(Output::Propose { epoch, base, records: proposed });
             records = rest;
@@ -539,16 +541,23 @@ impl Active {
     }
 }
 
+/// Such records do not count for the limit of a batch: a higher minimum needs one for each partition, all in the same batch.
+fn only_raises_epoch(record: &MetadataRecord) -> bool {
+    matches!(record, MetadataRecord::PartitionChange(change) if change.is_no_op())
+}
+
 /// A request whose records would not fit in one batch is refused before anything is written (KAFKA-14204).
 fn check_batch_size(config: &ControllerConfig, records: &[MetadataRecord]) -> Result<(), Refusal> {
     // Kafka's limit for a batch. Each record repeats the name of its resource, so a batch can be much larger than its request,
     // and than the largest response that other nodes read.
     const MAX_CONFIG_BYTES: usize = 8 << 20;
+    const EMPTY_CHANGE_BYTES: usize = 32;
     let size = |record: &MetadataRecord| match record {
         MetadataRecord::Config(r) => r.resource.name.len() + r.key.len() + r.value.as_deref().map_or(0, str::len),
         MetadataRecord::AccessControlEntry(r) => r.acl.resource_name.len() + r.acl.principal.len() + r.acl.host.len(),
         MetadataRecord::UserScramCredential(r) => r.name.len() + r.salt.len(),
         MetadataRecord::ClientQuota(r) => r.entity.iter().flat_map(|part| &part.name).map(|name| name.len()).sum(),
+        _ if only_raises_epoch(record) => EMPTY_CHANGE_BYTES,
         _ => 0,
     };
     let bytes: usize = records.iter().map(size).sum();
@@ -556,11 +565,12 @@ fn check_batch_size(config: &ControllerConfig, records: &[MetadataRecord]) -> Re
         let message = format!("the request stores {bytes} bytes, more than the {MAX_CONFIG_BYTES} of one batch");
         return Err(Refusal::new(ErrorCode::PolicyViolation, message));
     }
-    if records.len() <= config.max_batch_records {
+    let count = records.iter().filter(|record| !only_raises_epoch(record)).count();
+    if count <= config.max_batch_records {
         return Ok(());
     }
     Err(Refusal::new(
         ErrorCode::PolicyViolation,
-        format!("the request needs {} records, more than the {} of one batch", records.len(), config.max_batch_records),
+        format!("the request needs {count} records, more than the {} of one batch", config.max_batch_records),
     ))
 }

@@ -16,39 +16,39 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 /// Controllers and one metadata log, to which the elected one appends.
-pub(super) struct Bench {
-    pub(super) now: MonoTime,
-    pub(super) nodes: Vec<Controller>,
-    pub(super) leader: Option<usize>,
-    pub(super) epoch: LeaderEpoch,
-    pub(super) log: Vec<CommittedBatch>,
+pub(crate) struct Bench {
+    pub(crate) now: MonoTime,
+    pub(crate) nodes: Vec<Controller>,
+    pub(crate) leader: Option<usize>,
+    pub(crate) epoch: LeaderEpoch,
+    pub(crate) log: Vec<CommittedBatch>,
     /// The committed log, replayed.
     image: MetadataImage,
     /// The number of batches in `log` that are committed.
-    pub(super) committed: usize,
+    pub(crate) committed: usize,
     /// Commit every batch at once.
-    pub(super) auto_commit: bool,
-    pub(super) refuse_appends: bool,
-    pub(super) next_id: u64,
-    pub(super) replies: BTreeMap<RequestId, Result<ControllerResponse, Refusal>>,
-    pub(super) facts: Vec<Observation>,
-    pub(super) epochs: BTreeMap<BrokerId, BrokerEpoch>,
-    pub(super) incarnations: u128,
+    pub(crate) auto_commit: bool,
+    pub(crate) refuse_appends: bool,
+    pub(crate) next_id: u64,
+    pub(crate) replies: BTreeMap<RequestId, Result<ControllerResponse, Refusal>>,
+    pub(crate) facts: Vec<Observation>,
+    pub(crate) epochs: BTreeMap<BrokerId, BrokerEpoch>,
+    pub(crate) incarnations: u128,
     /// Unclean elections were requested, so they no longer need to be configured.
-    pub(super) asked_for_unclean: bool,
+    pub(crate) asked_for_unclean: bool,
 }
 
-pub(super) fn broker(id: i32) -> BrokerId {
+pub(crate) fn broker(id: i32) -> BrokerId {
     NodeId(id)
 }
 
-pub(super) fn brokers(ids: &[i32]) -> Vec<BrokerId> {
+pub(crate) fn brokers(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().map(|id| NodeId(*id)).collect()
 }
 
 impl Bench {
     /// Controller 0 of `controllers` leads, and brokers 1 to `brokers` are unfenced.
-    pub(super) fn new(controllers: usize, brokers: i32) -> Self {
+    pub(crate) fn new(controllers: usize, brokers: i32) -> Self {
         let nodes = (0..controllers).map(|index| {
             let mut config = ControllerConfig::new(NodeId(100 + index as i32), "cluster");
             config.preferred_election_interval = None;
@@ -76,18 +76,18 @@ impl Bench {
         bench
     }
 
-    pub(super) fn end(&self) -> Offset {
+    pub(crate) fn end(&self) -> Offset {
         self.log.last().map_or(Offset::ZERO, |batch| batch.last + 1)
     }
 
-    pub(super) fn append(&mut self, records: Vec<MetadataRecord>) -> Offset {
+    pub(crate) fn append(&mut self, records: Vec<MetadataRecord>) -> Offset {
         let base = self.end();
         let last = base + (records.len().max(1) as i64 - 1);
         self.log.push(CommittedBatch { base, last, epoch: self.epoch, records, transaction: None });
         base
     }
 
-    pub(super) fn elect(&mut self, node: usize) {
+    pub(crate) fn elect(&mut self, node: usize) {
         self.depose();
         self.epoch = self.epoch.next();
         self.leader = Some(node);
@@ -98,19 +98,19 @@ impl Bench {
         self.maybe_commit();
     }
 
-    pub(super) fn depose(&mut self) {
+    pub(crate) fn depose(&mut self) {
         if let Some(leader) = self.leader.take() {
             self.step(leader, Input::LostLeadership);
         }
     }
 
     /// The last `batches` uncommitted batches are lost with the minority that had them.
-    pub(super) fn lose_tail(&mut self, batches: usize) {
+    pub(crate) fn lose_tail(&mut self, batches: usize) {
         let keep = self.log.len().saturating_sub(batches).max(self.committed);
         self.log.truncate(keep);
     }
 
-    pub(super) fn step(&mut self, node: usize, input: Input) {
+    pub(crate) fn step(&mut self, node: usize, input: Input) {
         let mut inputs = VecDeque::from([input]);
         while let Some(input) = inputs.pop_front() {
             let mut out = Vec::new();
@@ -139,13 +139,13 @@ impl Bench {
         }
     }
 
-    pub(super) fn maybe_commit(&mut self) {
+    pub(crate) fn maybe_commit(&mut self) {
         if self.auto_commit {
             self.commit();
         }
     }
 
-    pub(super) fn commit(&mut self) {
+    pub(crate) fn commit(&mut self) {
         while self.committed < self.log.len() {
             let batch = self.log[self.committed].clone();
             self.committed += 1;
@@ -167,7 +167,7 @@ impl Bench {
     }
 
     /// Sends a request without waiting for the response.
-    pub(super) fn send(&mut self, request: ControllerRequest) -> RequestId {
+    pub(crate) fn send(&mut self, request: ControllerRequest) -> RequestId {
         let id = RequestId(self.next_id);
         self.next_id += 1;
         let node = self.leader.unwrap_or(0);
@@ -176,12 +176,12 @@ impl Bench {
         id
     }
 
-    pub(super) fn ask(&mut self, request: ControllerRequest) -> Result<ControllerResponse, Refusal> {
+    pub(crate) fn ask(&mut self, request: ControllerRequest) -> Result<ControllerResponse, Refusal> {
         let id = self.send(request);
         self.replies.remove(&id).expect("an answer")
     }
 
-    pub(super) fn pass(&mut self, ms: u64) {
+    pub(crate) fn pass(&mut self, ms: u64) {
         let until = self.now + Duration::from_millis(ms);
         while let Some(node) = self.leader {
             let Some(at) = self.nodes[node].wakeup().filter(|at| *at <= until) else { break };
@@ -193,7 +193,7 @@ impl Bench {
         self.now = until;
     }
 
-    pub(super) fn registration(&mut self, id: i32, incarnation: u128) -> RegisterBroker {
+    pub(crate) fn registration(&mut self, id: i32, incarnation: u128) -> RegisterBroker {
         let features = FEATURES.iter();
         let features = features.map(|&Feature { name, min, max }| SupportedFeature { name: name.into(), min, max });
         RegisterBroker {
@@ -207,14 +207,14 @@ impl Bench {
                 security_protocol: 0,
             }],
             features: features.collect(),
-            rack: Some(["a", "b", "c"][(id as usize - 1) % 3].into()),
+            rack: Some(["a", "b", "c"][(id as usize + 2) % 3].into()),
             log_dirs: vec![Uuid(500 + id as u128)],
             previous_epoch: None,
         }
     }
 
     /// A new process of the broker registers.
-    pub(super) fn register(&mut self, id: i32) -> Result<BrokerEpoch, ErrorCode> {
+    pub(crate) fn register(&mut self, id: i32) -> Result<BrokerEpoch, ErrorCode> {
         self.incarnations += 1;
         let request = self.registration(id, self.incarnations);
         match self.ask(ControllerRequest::RegisterBroker(request)) {
@@ -227,7 +227,7 @@ impl Bench {
         }
     }
 
-    pub(super) fn beat(
+    pub(crate) fn beat(
         &mut self,
         id: i32,
         change: impl FnOnce(&mut BrokerHeartbeat),
@@ -247,14 +247,14 @@ impl Bench {
         }
     }
 
-    pub(super) fn bring_up(&mut self, id: i32) {
+    pub(crate) fn bring_up(&mut self, id: i32) {
         self.register(id).unwrap();
         let reply = self.beat(id, |_| ()).unwrap();
         assert_eq!(reply, HeartbeatReply { caught_up: true, fenced: false, should_shut_down: false });
     }
 
     /// Lets its session end while all other brokers send heartbeats.
-    pub(super) fn let_expire(&mut self, dead: i32) {
+    pub(crate) fn let_expire(&mut self, dead: i32) {
         for _ in 0..10 {
             let alive: Vec<i32> = self.epochs.keys().map(|id| id.0).filter(|id| *id != dead).collect();
             for id in alive {
@@ -266,11 +266,11 @@ impl Bench {
         assert!(self.image().broker(broker(dead)).unwrap().fenced);
     }
 
-    pub(super) fn image(&self) -> &MetadataImage {
+    pub(crate) fn image(&self) -> &MetadataImage {
         &self.image
     }
 
-    pub(super) fn topic(&mut self, name: &str, assignments: &[&[i32]]) -> TopicId {
+    pub(crate) fn topic(&mut self, name: &str, assignments: &[&[i32]]) -> TopicId {
         let topic = NewTopic {
             assignments: (0..).zip(assignments.iter().map(|replicas| brokers(replicas))).collect(),
             ..new_topic(name, None, None)
@@ -278,7 +278,7 @@ impl Bench {
         self.create(topic).unwrap().id
     }
 
-    pub(super) fn create(&mut self, topic: NewTopic) -> Result<CreatedTopic, ErrorCode> {
+    pub(crate) fn create(&mut self, topic: NewTopic) -> Result<CreatedTopic, ErrorCode> {
         let request = ControllerRequest::CreateTopics { topics: vec![topic], validate_only: false };
         match self.ask(request).unwrap() {
             ControllerResponse::CreateTopics(mut results) => results.remove(0).1.map_err(|refusal| refusal.error),
@@ -286,12 +286,12 @@ impl Bench {
         }
     }
 
-    pub(super) fn partition(&self, topic: TopicId, index: i32) -> PartitionRegistration {
+    pub(crate) fn partition(&self, topic: TopicId, index: i32) -> PartitionRegistration {
         self.image().partition(TopicIdPartition { topic, partition: index }).expect("the partition").clone()
     }
 
     /// The leader of partition 0 proposes an ISR on the newest registration.
-    pub(super) fn alter(
+    pub(crate) fn alter(
         &mut self,
         topic: TopicId,
         isr: &[i32],
@@ -316,12 +316,12 @@ impl Bench {
         }
     }
 
-    pub(super) fn set(&mut self, resource: ConfigResource, key: &str, value: &str) -> Result<(), ErrorCode> {
+    pub(crate) fn set(&mut self, resource: ConfigResource, key: &str, value: &str) -> Result<(), ErrorCode> {
         let changes = vec![(key.into(), ConfigOp::Set(value.into()))];
         self.configure(AlterConfigs { resource, changes, resets_others: false })
     }
 
-    pub(super) fn configure(&mut self, changes: AlterConfigs) -> Result<(), ErrorCode> {
+    pub(crate) fn configure(&mut self, changes: AlterConfigs) -> Result<(), ErrorCode> {
         let resources = vec![changes];
         match self.ask(ControllerRequest::IncrementalAlterConfigs { resources, validate_only: false }).unwrap() {
             ControllerResponse::IncrementalAlterConfigs(mut results) => results.remove(0).1.map_err(|r| r.error),
@@ -329,17 +329,17 @@ impl Bench {
         }
     }
 
-    pub(super) fn set_eligible_leaders(&mut self, level: i16) -> Result<(), ErrorCode> {
+    pub(crate) fn set_eligible_leaders(&mut self, level: i16) -> Result<(), ErrorCode> {
         self.ask(eligible_leaders(level)).map(drop).map_err(|refusal| refusal.error)
     }
 
     /// The value that a resource itself has.
-    pub(super) fn config(&self, resource: &ConfigResource, key: &str) -> Option<String> {
+    pub(crate) fn config(&self, resource: &ConfigResource, key: &str) -> Option<String> {
         self.image().config(resource)?.get(key).map(ToString::to_string)
     }
 }
 
-pub(super) fn eligible_leaders(level: i16) -> ControllerRequest {
+pub(crate) fn eligible_leaders(level: i16) -> ControllerRequest {
     let update = FeatureUpdate {
         name: broker_types::observation::FeatureChanged::ELIGIBLE_LEADERS.into(),
         level,
@@ -348,12 +348,12 @@ pub(super) fn eligible_leaders(level: i16) -> ControllerRequest {
     ControllerRequest::UpdateFeatures { updates: vec![update], validate_only: false }
 }
 
-pub(super) fn new_topic(name: &str, partitions: Option<i32>, replication_factor: Option<i16>) -> NewTopic {
+pub(crate) fn new_topic(name: &str, partitions: Option<i32>, replication_factor: Option<i16>) -> NewTopic {
     NewTopic { name: name.into(), partitions, replication_factor, assignments: vec![], configs: vec![] }
 }
 
 /// Checks W-R2, W-R5 and W-R18 for one committed batch, from its records and without `merge`.
-pub(super) fn check_transition(
+pub(crate) fn check_transition(
     before: &MetadataImage,
     after: &MetadataImage,
     records: &[MetadataRecord],

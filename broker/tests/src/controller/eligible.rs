@@ -107,3 +107,30 @@ fn the_feature_is_turned_on_only_after_every_controller_has_registered_its_suppo
     bench.ask(ControllerRequest::RegisterController(request)).unwrap();
     assert_eq!(bench.set_eligible_leaders(1), Ok(()));
 }
+
+#[test]
+fn a_leader_cannot_shrink_its_isr_before_it_has_a_higher_minimum() {
+    type Change = fn(&mut Bench) -> Result<(), ErrorCode>;
+    let changes: [(Change, bool); 4] = [
+        (|bench| bench.set(ConfigResource::topic(&"orders".into()), MIN_ISR, "3"), true),
+        (|bench| bench.set(ConfigResource::all_brokers(), MIN_ISR, "3"), true),
+        (|bench| bench.set_eligible_leaders(0).and(bench.set_eligible_leaders(1)), true),
+        (|bench| bench.set(ConfigResource::all_brokers(), MIN_ISR, "1"), false),
+    ];
+    for (change, is_higher) in changes {
+        let (mut bench, topic) = after_losing(&[]);
+        let known = bench.partition(topic, 0).partition_epoch;
+        change(&mut bench).unwrap();
+        let answer = bench.alter(topic, &[1], |request| request.partitions[0].partition_epoch = known);
+        assert_eq!(answer.err(), is_higher.then_some(ErrorCode::InvalidUpdateVersion));
+    }
+}
+
+#[test]
+fn a_higher_minimum_is_one_batch_with_any_number_of_partitions() {
+    let mut bench = Bench::new(1, 2);
+    bench.topic("orders", &[&[1, 2][..]; 20]);
+    bench.nodes[0].config_mut().max_batch_records = 5;
+    bench.set(ConfigResource::all_brokers(), MIN_ISR, "2").unwrap();
+    assert_eq!(bench.log.last().unwrap().records.len(), 21);
+}
