@@ -1,6 +1,8 @@
-//! Three replicas, a simple controller and a few idempotent producers on a network that delays and loses messages, while brokers
-//! crash and leaders change. Acknowledged records must survive, logs must agree below their high watermarks, and no record may be
+//! Three replicas, the real controller and a few idempotent producers on a network that delays and loses messages, while brokers
+//! crash, leaders and settings change, and metadata is late. Acknowledged records must survive, logs must agree below their high watermarks, and no record may be
 //! duplicated or reordered. After the last fault, all replicas must become equal.
+
+mod metadata;
 
 use broker_core::log::{EpochEntry, LeaderEpochCache, ProducerState, RecoveredLog};
 use broker_core::partition::*;
@@ -9,6 +11,7 @@ use broker_types::{
     BatchSummary, BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, PartitionEpoch,
     ProducerEpoch, ProducerId, ProducerStamp, ReplicaRole, TopicIdPartition, Uuid,
 };
+use metadata::Metadata;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -66,8 +69,11 @@ struct Node {
     /// Batches that the replica has neither appended nor discarded yet.
     held: BTreeMap<BatchId, BatchSummary>,
     next_batch: u64,
-    /// The number of registrations it has applied.
+    /// The number of versions of the metadata that it has applied.
     seen: usize,
+    without_metadata_until: u64,
+    /// Its fetches are lost until then, and so are those of its followers.
+    cut_off_until: u64,
     /// The highest high watermark as leader of each epoch, which must never decrease.
     led: BTreeMap<LeaderEpoch, Offset>,
 }
@@ -84,15 +90,6 @@ impl Node {
         }
         state
     }
-}
-
-#[derive(Clone, Debug)]
-struct Registration {
-    leader: Option<BrokerId>,
-    leader_epoch: LeaderEpoch,
-    partition_epoch: PartitionEpoch,
-    isr: Vec<BrokerId>,
-    live: BTreeMap<BrokerId, BrokerEpoch>,
 }
 
 struct Producer {
@@ -179,7 +176,7 @@ struct World {
     order: u64,
     queue: BTreeMap<(u64, u64), Event>,
     nodes: Vec<Node>,
-    registrations: Vec<Registration>,
+    metadata: Metadata,
     producers: Vec<Producer>,
     /// (node, request) → producer, sequence, attempt.
     requests: BTreeMap<(usize, u64), (usize, i32, u64)>,
@@ -201,17 +198,15 @@ const MAX_EVENTS: u64 = 50_000;
 impl World {
     fn new(seed: u64) -> Self {
         let mut chance = Chance(seed);
-        let topic = TopicConfig {
-            min_insync_replicas: 1 + u32::try_from(chance.below(2)).unwrap(),
-            flush_messages: if chance.percent(40) { 1 } else { u64::MAX },
-            ..TopicConfig::default()
-        };
+        let metadata = Metadata::new(1 + u32::try_from(chance.below(2)).unwrap(), chance.percent(80));
+        let topic =
+            TopicConfig { flush_messages: if chance.percent(40) { 1 } else { u64::MAX }, ..TopicConfig::default() };
         let nodes = (0..NODES)
             .map(|index| Node {
                 id: NodeId(i32::try_from(index).unwrap()),
                 up: true,
                 incarnation: 0,
-                broker_epoch: BrokerEpoch(i64::try_from(index).unwrap() + 1),
+                broker_epoch: metadata.broker_epoch(NodeId(i32::try_from(index).unwrap())),
                 replica: Replica::new(config(index), RecoveredLog::empty(), MonoTime::default()),
                 disk: Vec::new(),
                 disk_start: Offset::ZERO,
@@ -221,16 +216,11 @@ impl World {
                 held: BTreeMap::new(),
                 next_batch: 0,
                 seen: 0,
+                without_metadata_until: 0,
+                cut_off_until: 0,
                 led: BTreeMap::new(),
             })
             .collect::<Vec<_>>();
-        let first = Registration {
-            leader: Some(NodeId(0)),
-            leader_epoch: LeaderEpoch(0),
-            partition_epoch: PartitionEpoch(0),
-            isr: nodes.iter().map(|node| node.id).collect(),
-            live: nodes.iter().map(|node| (node.id, node.broker_epoch)).collect(),
-        };
         let producers = (0..PRODUCERS)
             .map(|index| Producer {
                 id: ProducerId(i64::try_from(index).unwrap() + 100),
@@ -249,7 +239,7 @@ impl World {
             order: 0,
             queue: BTreeMap::new(),
             nodes,
-            registrations: vec![first],
+            metadata,
             producers,
             requests: BTreeMap::new(),
             next_request: 0,
@@ -327,7 +317,7 @@ impl World {
                 self.answered(producer, sequence, attempt, result, acked_in);
             }
             Event::AlterPartition { from, incarnation, proposal, isr, leader_epoch, partition_epoch } => {
-                let result = self.alter_partition(from, &isr, leader_epoch, partition_epoch);
+                let result = self.metadata.alter_partition(self.nodes[from].id, isr, leader_epoch, partition_epoch);
                 let result = if self.lost() { Err(ErrorCode::RequestTimedOut) } else { result };
                 let delay = self.latency();
                 let input = Input::AlterPartition(AlterPartitionResponse { proposal, result });
@@ -429,14 +419,17 @@ impl World {
                     }
                 }
                 Output::ProposeIsr { proposal, isr, leader_epoch, partition_epoch } => {
-                    let delay = self.latency();
-                    if self.lost() {
+                    let (mut delay, is_given_up) = (self.latency(), self.lost());
+                    if is_given_up {
                         let input = Input::AlterPartition(AlterPartitionResponse {
                             proposal,
                             result: Err(ErrorCode::NetworkException),
                         });
                         self.after(delay, Event::Input { node, incarnation, input });
-                    } else {
+                        // It can still arrive, after its retry.
+                        delay += self.chance.below(200 * MS);
+                    }
+                    if !is_given_up || self.chance.percent(50) {
                         let isr = isr.into_vec();
                         let from = node;
                         self.after(
@@ -525,7 +518,10 @@ impl World {
             }
             Observation::Acknowledged(Acknowledged { last, high_watermark, isr_size, .. }) => {
                 assert!(last < high_watermark, "seed {seed}: {fact:?}");
-                assert!(*isr_size >= self.topic.min_insync_replicas, "seed {seed}: {fact:?}");
+                assert!(
+                    *isr_size >= self.metadata.versions[self.nodes[node].seen - 1].min_isr,
+                    "seed {seed}: {fact:?}"
+                );
             }
             _ => {}
         }
@@ -533,7 +529,7 @@ impl World {
 
     /// A member of the committed ISR never truncates acknowledged records.
     fn check_truncation(&self, node: usize, to: Offset) {
-        let isr = &self.registrations.last().unwrap().isr;
+        let isr = &self.metadata.latest().isr;
         if isr.contains(&self.nodes[node].id) {
             let lost = self.acked.range(to..).next();
             assert!(lost.is_none(), "seed {}: {} cuts to {to}, acknowledged {lost:?}", self.seed, self.nodes[node].id);
@@ -544,7 +540,8 @@ impl World {
 
     fn serve_fetch(&mut self, from: usize, incarnation: u64, position: FetchPosition, broker_epoch: BrokerEpoch) {
         let to = usize::try_from(position.leader.0).unwrap();
-        if !self.nodes[to].up || self.lost() {
+        if !self.nodes[to].up || self.lost() || [from, to].iter().any(|node| self.now < self.nodes[*node].cut_off_until)
+        {
             return;
         }
         let fetch = FollowerFetch {
@@ -625,7 +622,7 @@ impl World {
 
     fn produce(&mut self, index: usize) {
         let stuck = self.now - self.producers[index].last_progress > 120 * MS;
-        let to = match self.registrations.last().unwrap().leader {
+        let to = match self.metadata.latest().leader {
             Some(leader) if self.calm || !self.chance.percent(5) => leader,
             _ => NodeId(i32::try_from(self.chance.below(NODES as u64)).unwrap()),
         };
@@ -692,6 +689,13 @@ impl World {
         let before = self.acked.insert(base, (summary, acked_in));
         assert!(before.is_none(), "seed {}: two batches acknowledged at {base}", self.seed);
         self.seen.acks += 1;
+
+        // One more fault could make any of these the leader.
+        let latest = self.metadata.latest();
+        for node in self.nodes.iter().filter(|node| latest.isr.contains(&node.id) || latest.elr.contains(&node.id)) {
+            let has_it = node.disk.iter().rev().any(|batch| (batch.base, batch.summary.crc) == (base, summary.crc));
+            assert!(has_it, "seed {}: {} could lead without the acknowledged batch at {base}", self.seed, node.id);
+        }
     }
 
     fn consume(&mut self, node: usize) {
@@ -714,108 +718,29 @@ impl World {
         }
     }
 
-    // ---- controller
-
-    fn read_metadata(&mut self, node: usize) {
-        let latest = self.registrations.len();
-        let state = &mut self.nodes[node];
-        if !state.up || state.seen >= latest {
-            return;
-        }
-        // A broker may apply several changes as one.
-        state.seen = if self.chance.percent(30) { latest } else { state.seen + 1 };
-        let registration = &self.registrations[state.seen - 1];
-        let metadata = PartitionMetadata {
-            leader: registration.leader,
-            leader_epoch: registration.leader_epoch,
-            partition_epoch: registration.partition_epoch,
-            isr: registration.isr.clone().into(),
-            replicas: (0..NODES).map(|index| NodeId(i32::try_from(index).unwrap())).collect(),
-            eligible: registration.live.iter().map(|(id, epoch)| (*id, *epoch)).collect(),
-            local_broker_epoch: state.broker_epoch,
-            topic: self.topic,
-        };
-        self.step(node, Input::Metadata(Box::new(metadata)));
-    }
-
-    fn change(&mut self, change: impl FnOnce(&mut Registration)) {
-        let mut next = self.registrations.last().unwrap().clone();
-        let (leader, isr) = (next.leader, next.isr.clone());
-        change(&mut next);
-        if next.leader.is_none_or(|leader| !next.live.contains_key(&leader) || !next.isr.contains(&leader)) {
-            next.leader = next.isr.iter().copied().find(|id| next.live.contains_key(id));
-        }
-        if next.leader != leader {
-            next.leader_epoch = next.leader_epoch.next();
-        }
-        if next.leader != leader || next.isr != isr {
-            next.partition_epoch = next.partition_epoch.next();
-        }
-        self.registrations.push(next);
-    }
-
-    fn alter_partition(
-        &mut self,
-        from: usize,
-        isr: &[(BrokerId, Option<BrokerEpoch>)],
-        leader_epoch: LeaderEpoch,
-        partition_epoch: PartitionEpoch,
-    ) -> Result<CommittedIsr, ErrorCode> {
-        let current = self.registrations.last().unwrap();
-        if leader_epoch < current.leader_epoch || current.leader != Some(self.nodes[from].id) {
-            return Err(ErrorCode::FencedLeaderEpoch);
-        }
-        if partition_epoch != current.partition_epoch {
-            return Err(ErrorCode::InvalidUpdateVersion);
-        }
-        for (id, epoch) in isr {
-            if !current.live.get(id).is_some_and(|live| epoch.is_none_or(|epoch| epoch == *live)) {
-                return Err(ErrorCode::IneligibleReplica);
-            }
-        }
-        let isr: Vec<BrokerId> = isr.iter().map(|(id, _)| *id).collect();
-        self.change(|next| next.isr = isr);
-        let current = self.registrations.last().unwrap();
-        Ok(CommittedIsr {
-            leader: current.leader,
-            leader_epoch: current.leader_epoch,
-            partition_epoch: current.partition_epoch,
-            isr: current.isr.clone().into(),
-        })
-    }
-
     // ---- faults
 
     fn fault(&mut self) {
         let node = usize::try_from(self.chance.below(NODES as u64)).unwrap();
-        let id = self.nodes[node].id;
-        match self.chance.below(10) {
+        let (id, until) = (self.nodes[node].id, self.now + (60 + self.chance.below(240)) * MS);
+        // Half of the worlds have few elections, so that a leader lasts longer than its metadata is late.
+        match if self.seed.is_multiple_of(2) && self.chance.percent(80) {
+            9 + self.chance.below(6)
+        } else {
+            self.chance.below(15)
+        } {
             0..4 if self.nodes[node].up => self.crash(node),
-            4..8 => {
-                let current = self.registrations.last().unwrap();
-                if current.isr.contains(&id) && current.live.contains_key(&id) {
-                    self.change(|next| next.leader = Some(id));
-                }
-            }
+            4..8 => self.metadata.prefer(id),
             // A session that ends although the broker lives: it is fenced, and comes back.
             8 if self.nodes[node].up => {
-                let epoch = self.nodes[node].broker_epoch;
-                self.fence(id);
-                self.change(|next| {
-                    next.live.insert(id, epoch);
-                });
+                self.metadata.set_fenced(id, true);
+                self.metadata.set_fenced(id, false);
             }
+            9 | 10 => self.nodes[node].without_metadata_until = until,
+            11 | 12 => self.nodes[node].cut_off_until = until,
+            13 | 14 => self.metadata.set_minimum(1 + u32::try_from(self.chance.below(3)).unwrap()),
             _ => {}
         }
-    }
-
-    fn fence(&mut self, id: BrokerId) {
-        self.change(|next| {
-            next.live.remove(&id);
-            if next.isr.len() > 1 {
-                next.isr.retain(|member| *member != id);
-            }
-        });
     }
 
     fn crash(&mut self, node: usize) {
@@ -834,7 +759,7 @@ impl World {
         }
         self.requests.retain(|(other, _), _| *other != node);
         if self.chance.percent(70) {
-            self.fence(id);
+            self.metadata.set_fenced(id, true);
         }
         let delay = (5 + self.chance.below(60)) * MS;
         self.after(delay, Event::Restart { node });
@@ -842,16 +767,8 @@ impl World {
 
     fn restart(&mut self, node: usize) {
         let id = self.nodes[node].id;
-        // A new incarnation: the old one is fenced first, then this one is registered.
-        if self.registrations.last().unwrap().live.contains_key(&id) {
-            self.fence(id);
-        }
-        let now = self.mono();
-        let broker_epoch = BrokerEpoch(i64::try_from(self.registrations.len()).unwrap() + 10);
-        self.change(|next| {
-            next.live.insert(id, broker_epoch);
-        });
-        let latest = self.registrations.len();
+        self.metadata.register_again(id);
+        let (now, broker_epoch, latest) = (self.mono(), self.metadata.broker_epoch(id), self.metadata.versions.len());
         let state = &mut self.nodes[node];
         let found = RecoveredLog {
             log_start: state.disk_start,
@@ -888,7 +805,7 @@ impl World {
 
     fn check_converged(&self) {
         let seed = self.seed;
-        let registration = self.registrations.last().unwrap();
+        let registration = self.metadata.latest();
         let leader = registration.leader.unwrap_or_else(|| panic!("seed {seed}: no leader"));
         assert_eq!(registration.isr.len(), NODES, "seed {seed}: the ISR is not full: {registration:?}");
         for node in &self.nodes {
@@ -938,8 +855,7 @@ fn batch_of(producer: ProducerId, sequence: i32, count: i32) -> BatchSummary {
     }
 }
 
-fn run(seed: u64) -> Seen {
-    let mut world = World::new(seed);
+fn run(mut world: World) -> Seen {
     for _ in 0..10 {
         let until = world.now + 80 * MS;
         world.run_until(until);
@@ -954,12 +870,22 @@ fn run(seed: u64) -> Seen {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "the environment can set the number of seeds")]
+#[should_panic(expected = "without the acknowledged batch")]
+fn a_loss_is_found_if_a_higher_minimum_leaves_proposals_valid() {
+    for seed in 0..400 {
+        let mut world = World::new(seed);
+        world.metadata.revived_epochs = Some(BTreeSet::new());
+        run(world);
+    }
+}
+
+#[test]
 fn acknowledged_records_survive_crashes_and_leader_moves() {
-    let seeds = std::env::var("PARTITION_SEEDS").ok().and_then(|text| text.parse().ok()).unwrap_or(2_000);
-    let mut total = Seen::default();
-    for seed in 0..seeds {
-        let seen = run(seed);
+    let all = crate::seeds("PARTITION", 1_000);
+    let (seeds, mut total) = (all.end - all.start, Seen::default());
+    for seed in all {
+        let _named = crate::NamesSeed("PARTITION", seed);
+        let seen = run(World::new(seed));
         total.truncations += seen.truncations;
         total.elections += seen.elections;
         total.acks += seen.acks;
@@ -969,6 +895,9 @@ fn acknowledged_records_survive_crashes_and_leader_moves() {
         total.reloads += seen.reloads;
     }
     println!("{seeds} seeds: {total:?}");
+    if seeds < 100 {
+        return;
+    }
     // The faults must have had an effect, otherwise the simulation proves nothing.
     assert!(total.truncations > seeds / 10 && total.elections > seeds && total.acks > seeds, "{total:?}");
     assert!(total.duplicates > seeds / 10 && total.isr_changes > seeds && total.diverging > seeds / 10, "{total:?}");

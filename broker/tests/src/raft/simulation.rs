@@ -713,20 +713,14 @@ fn summary(base: Offset, epoch: LeaderEpoch) -> BatchSummary {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "the environment may ask for more seeds")]
-fn seeds(default: u64) -> std::ops::Range<u64> {
-    let number = |name: &str, default| std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default);
-    let first = number("RAFT_SEED", 0);
-    first..first + number("RAFT_SEEDS", default)
-}
-
 #[test]
 fn the_quorum_survives_crashes_partitions_and_power_losses_and_recovers() {
     let (mut all, mut slowest) = (Seen::default(), (0, 0));
-    for seed in seeds(4000) {
+    for seed in crate::seeds("RAFT", 4000) {
+        let _named = crate::NamesSeed("RAFT", seed);
         let seen = match World::new(seed, Disk::Honest).run() {
             Ok(seen) => seen,
-            Err(violation) => panic!("RAFT_SEED={seed} RAFT_SEEDS=1: {violation}"),
+            Err(violation) => panic!("{violation}"),
         };
         all.events += seen.events;
         all.elections += seen.elections;
@@ -739,7 +733,7 @@ fn the_quorum_survives_crashes_partitions_and_power_losses_and_recovers() {
     }
     all.converged_after_ms = slowest.0;
     eprintln!("{all:?}, slowest to converge: seed {}", slowest.1);
-    if seeds(4000).count() >= 100 {
+    if crate::seeds("RAFT", 4000).count() >= 100 {
         assert!(all.elections > 100 && all.committed > 1000 && all.truncations > 20, "too few events: {all:?}");
         assert!(
             all.power_losses > 100 && all.resignations > 20 && all.pre_votes_refused > 0,
@@ -772,7 +766,7 @@ fn the_quorum_survives_replaced_disks_only_if_it_tracks_them() {
             .run()
             .unwrap_or_else(|violation| panic!("RAFT_SEED={seed} RAFT_SEEDS=1: {violation}"))
     };
-    assert!(seeds(2000).map(|seed| run(seed).rejoins).sum::<u64>() > 0);
+    assert!(crate::seeds("RAFT", 2000).map(|seed| run(seed).rejoins).sum::<u64>() > 0);
     assert!(found(Disk::Replaced { is_tracked: false }).is_some());
 }
 
