@@ -81,9 +81,10 @@ fn apply(entries: &mut LeanMap<String, InodeId>, names: &[(String, Option<InodeI
     }
 }
 
+/// Boxed, so that a search among the inodes touches little memory.
 pub(crate) enum Inode {
-    Dir(Dir),
-    File(FileNode),
+    Dir(Box<Dir>),
+    File(Box<FileNode>),
 }
 
 pub(crate) struct FileNode {
@@ -121,7 +122,7 @@ fn names(path: &Path) -> Vec<Cow<'_, str>> {
 
 impl Tree {
     pub(crate) fn new() -> Self {
-        Tree { inodes: LeanMap::from([(ROOT, Inode::Dir(Dir::new()))]), next: 1, removed: 0, used: 0 }
+        Tree { inodes: LeanMap::from([(ROOT, Inode::Dir(Dir::new().into()))]), next: 1, removed: 0, used: 0 }
     }
 
     pub(crate) fn dir(&mut self, inode: InodeId) -> io::Result<&mut Dir> {
@@ -170,7 +171,7 @@ impl Tree {
     }
 
     pub(crate) fn create_file(&mut self, entry: ParentAndName, due: SimTime) -> io::Result<InodeId> {
-        self.add(entry, Inode::File(FileNode { data: FileData::empty(), handles: 0, has_name: true }), due)
+        self.add(entry, Inode::File(FileNode { data: FileData::empty(), handles: 0, has_name: true }.into()), due)
     }
 
     pub(crate) fn create_dir_all(&mut self, path: &Path, due: SimTime) -> io::Result<()> {
@@ -178,7 +179,7 @@ impl Tree {
         for name in names(path) {
             at = match self.dir(at)?.entries.get(&*name) {
                 Some(inode) => *inode,
-                None => self.add((at, name.into_owned()), Inode::Dir(Dir::new()), due)?,
+                None => self.add((at, name.into_owned()), Inode::Dir(Dir::new().into()), due)?,
             };
             self.dir(at)?;
         }

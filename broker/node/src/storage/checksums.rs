@@ -11,6 +11,7 @@ use super::whole_file::{read_whole, remove_durably, write_whole};
 use broker_env::{Disk, File};
 use broker_types::Offset;
 use broker_types::lean::LeanMap;
+use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -33,9 +34,11 @@ impl Checksums {
     /// `None` if the file is missing. Damaged lines are left out.
     pub(crate) async fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Self>, StorageError> {
         let line = |text: &str| {
-            let numbers: Vec<i64> = text.split(' ').map(|word| word.parse().ok()).collect::<Option<_>>()?;
-            let [base, next, a, b, c, d] = numbers[..] else { return None };
-            Some((Offset(base), Line { next, log: (a, b), indexes: (c, d) }))
+            let mut words = text.split_ascii_whitespace();
+            let mut number = || words.next()?.parse::<i64>().ok();
+            let base = Offset(number()?);
+            let line = Line { next: number()?, log: (number()?, number()?), indexes: (number()?, number()?) };
+            words.next().is_none().then_some((base, line))
         };
         let bytes = read_whole(disk, &dir.join(CHECKSUMS)).await?;
         Ok(bytes.map(|bytes| Checksums(String::from_utf8_lossy(&bytes).lines().filter_map(line).collect())))
@@ -111,9 +114,10 @@ impl Listing {
         if new == old {
             return Ok(());
         }
-        let lines = new
-            .iter()
-            .map(|(base, Line { next, log: (a, b), indexes: (c, d) })| format!("{base} {next} {a} {b} {c} {d}\n"));
-        write_whole(disk, &self.dir.join(CHECKSUMS), lines.collect::<Vec<_>>().concat().into()).await
+        let mut text = String::new();
+        for (Offset(base), Line { next, log: (a, b), indexes: (c, d) }) in &new {
+            let _ = writeln!(text, "{base} {next} {a} {b} {c} {d}");
+        }
+        write_whole(disk, &self.dir.join(CHECKSUMS), text.into()).await
     }
 }

@@ -66,6 +66,7 @@ pub async fn list_producer_snapshots(disk: &dyn Disk, dir: &Path) -> Result<Vec<
     let entries = disk.list(dir).await.doing("list", dir)?;
     let mut ends: Vec<Offset> = entries
         .iter()
+        .filter(|entry| entry.name.ends_with(SNAPSHOT))
         .filter_map(|entry| parse_file_name(&entry.name))
         .filter_map(|(end, suffix)| (suffix == SNAPSHOT).then_some(end))
         .collect();

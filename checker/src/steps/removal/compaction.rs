@@ -58,15 +58,18 @@ impl<'a> Old<'a> {
         Old { log, batches, aborted, stable }
     }
 
-    /// The last record of each key that may replace earlier ones.
-    fn successors(&self) -> LeanMap<&'a [u8], Offset> {
+    /// The last record of each of these keys that may replace earlier ones, from the batch at `from` on.
+    fn successors(&self, keys: &LeanSet<&[u8]>, from: Offset) -> LeanMap<&'a [u8], Offset> {
         let Log { now, rules, .. } = self.log;
         let counts = |batch: &&&StoredBatch| {
             let is_old = rules.min_lag_ms == 0 || now.saturating_sub(batch.max_timestamp) >= rules.min_lag_ms;
             is_old && !batch.is_control && batch.last < self.stable && !self.aborted.contains(&batch.base)
         };
-        let records = self.batches.values().filter(counts).flat_map(|batch| &batch.records);
-        records.filter_map(|record| Some((record.key.as_deref()?, record.offset))).collect()
+        let records =
+            self.batches.range(from..).map(|(_, batch)| batch).filter(counts).flat_map(|batch| &batch.records);
+        records
+            .filter_map(|record| Some((record.key.as_deref().filter(|key| keys.contains(key))?, record.offset)))
+            .collect()
     }
 
     fn has_passed(&self, batch: &StoredBatch) -> Result<(), String> {
@@ -108,7 +111,10 @@ fn find(batch: &StoredBatch, offset: Offset) -> Option<&StoredRecord> {
 /// Finds something that had to stay.
 fn removed(old: &Old<'_>, new: &Rewrite<'_>) -> Option<(Offset, String)> {
     let kept: LeanMap<Offset, &StoredBatch> = new.batches.iter().map(|batch| (batch.base, batch)).collect();
-    let successors = old.successors();
+    // A long log has many keys, and one segment few of them.
+    let records = old.batches.range(new.range.clone()).flat_map(|(_, batch)| &batch.records);
+    let own_keys: LeanSet<&[u8]> = records.filter_map(|record| record.key.as_deref()).collect();
+    let successors = old.successors(&own_keys, new.range.start);
     let last_batches: LeanMap<ProducerId, Offset> =
         old.batches.values().filter_map(|batch| Some((batch.producer?, batch.base))).collect();
     // What a consumer has read of the new log so far.
@@ -122,7 +128,7 @@ fn removed(old: &Old<'_>, new: &Rewrite<'_>) -> Option<(Offset, String)> {
         for record in batch.records.iter().filter(|record| record.offset >= old.log.start) {
             let key = record.key.as_deref().filter(|_| !batch.is_control && !is_aborted);
             if remains.is_some_and(|remains| find(remains, record.offset).is_some()) {
-                keys.extend(key.map(|key| (key, record.offset)));
+                keys.extend(key.filter(|key| own_keys.contains(key)).map(|key| (key, record.offset)));
                 continue;
             }
             let (what, allowed) = match key {
