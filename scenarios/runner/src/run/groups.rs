@@ -284,8 +284,9 @@ impl Group<'_> {
             let mut canaries = Vec::new();
             for (name, id) in &self.partitions {
                 let position = committed.as_ref().map(|all| all.get(name).copied().unwrap_or(Offset::ZERO));
-                let position = position
-                    .map(|at| if world.now() >= wait.deadline { self.owners_position(name, *id, at) } else { at });
+                let of_owner =
+                    |at| owners_position(&self.commits(*id), at, self.setup.scenario.deletes(name.topic.as_str()));
+                let position = position.map(|at| if world.now() >= wait.deadline { of_owner(at) } else { at });
                 let canary = self.has_read(name, *id, position);
                 if let (Ok(position), Some(_)) = (position, &canary.error) {
                     wait.observe(world.now(), id, position);
@@ -304,22 +305,16 @@ impl Group<'_> {
         }
     }
 
-    /// How far the present owner of a partition has read, if the coordinator has the offset `stored`.
-    ///
-    /// A commit names its topic. So after a topic was created again, Kafka lets the owner of the former partition overwrite the
-    /// offset of the new one, and the new owner has no reason to commit again.
-    fn owners_position(&self, name: &TopicPartition, id: TopicIdPartition, stored: Offset) -> Offset {
-        if !self.setup.scenario.deletes(name.topic.as_str()) {
-            return stored;
-        }
+    /// The group's commits for a partition that may have had an effect, in order.
+    fn commits(&self, id: TopicIdPartition) -> Vec<Commit> {
         let commit_of = |op: &Op| match &op.kind {
-            OpKind::CommitOffsets(commit) if op.outcome == Outcome::Ok && commit.group == self.id.as_str() => {
-                Some((commit.generation?, commit.offsets.iter().find(|(other, _)| *other == id)?.1))
+            OpKind::CommitOffsets(commit) if op.outcome != Outcome::Fail && commit.group == self.id.as_str() => {
+                let offset = commit.offsets.iter().find(|(other, _)| *other == id)?.1;
+                Some(Commit { generation: commit.generation?, offset, is_answered: op.outcome == Outcome::Ok })
             }
             _ => None,
         };
-        let commits: Vec<_> = self.setup.scene.recorder.since(0, |ops| ops.iter().filter_map(commit_of).collect());
-        before_overwrite(&commits, stored)
+        self.setup.scene.recorder.since(0, |ops| ops.iter().filter_map(commit_of).collect())
     }
 
     fn has_read(&self, name: &TopicPartition, id: TopicIdPartition, position: Result<Offset, &ClientError>) -> Canary {
@@ -357,22 +352,49 @@ impl Group<'_> {
     }
 }
 
-/// The last offset of the newest generation, if `stored` is that of the last commit. `commits` have their generations, in order.
-fn before_overwrite(commits: &[(i32, Offset)], stored: Offset) -> Offset {
-    let newest = commits.iter().max_by_key(|(generation, _)| *generation);
-    newest.filter(|_| commits.last().is_some_and(|(_, last)| *last == stored)).map_or(stored, |(_, offset)| *offset)
+struct Commit {
+    generation: i32,
+    offset: Offset,
+    is_answered: bool,
+}
+
+/// How far the present owner of a partition has read, if the coordinator has the offset `stored`.
+///
+/// Kafka lets two kinds of old commits overwrite a newer one, and the owner then has no reason to commit again. One is a request
+/// that arrives after its sender has given up. The other is from the owner in a former topic of the same name.
+fn owners_position(commits: &[Commit], stored: Offset, is_topic_replaced: bool) -> Offset {
+    let mut answered = commits.iter().filter(|commit| commit.is_answered);
+    let newest = answered.clone().max_by_key(|commit| commit.generation);
+    let is_late = commits.iter().any(|commit| !commit.is_answered && commit.offset == stored);
+    let is_of_former_topic = is_topic_replaced && answered.next_back().is_some_and(|last| last.offset == stored);
+    match newest {
+        Some(newest) if is_of_former_topic || is_late && stored < newest.offset => newest.offset,
+        _ => stored,
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// The coordinator has offset 0.
+    fn position(commits: [(i32, i64, bool); 2], is_topic_replaced: bool) -> i64 {
+        let commits =
+            commits.map(|(generation, at, is_answered)| Commit { generation, offset: Offset(at), is_answered });
+        owners_position(&commits, Offset(0), is_topic_replaced).0
+    }
+
     #[test]
     fn only_a_later_commit_of_an_earlier_generation_explains_a_lower_offset() {
-        let position =
-            |commits: [(i32, i64); 2]| before_overwrite(&commits.map(|(of, at)| (of, Offset(at))), Offset(0)).0;
-        assert_eq!(position([(4, 1), (2, 0)]), 1);
-        assert_eq!(position([(2, 0), (4, 1)]), 0, "the coordinator has lost the commit");
-        assert_eq!(position([(4, 1), (4, 0)]), 0, "the owner itself has gone back");
+        assert_eq!(position([(4, 1, true), (2, 0, true)], true), 1);
+        assert_eq!(position([(2, 0, true), (4, 1, true)], true), 0, "the coordinator has lost the commit");
+        assert_eq!(position([(4, 1, true), (4, 0, true)], true), 0, "the owner itself has gone back");
+    }
+
+    #[test]
+    fn a_commit_can_arrive_after_a_later_one_only_if_it_had_no_answer() {
+        assert_eq!(position([(4, 0, false), (4, 1, true)], false), 1);
+        assert_eq!(position([(4, 0, true), (4, 1, true)], false), 0, "the coordinator has lost the commit");
+        assert_eq!(position([(4, 0, false), (4, 1, false)], false), 0, "no commit has succeeded");
     }
 }
