@@ -138,11 +138,13 @@ pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
     let replicates_at_once =
         has_slack && !has_small_fetches(scenario) && millis(scenario, "replica.fetch.min.bytes", 1) <= 1;
     let retention = Duration::from_secs(millis(scenario, "offsets.retention.minutes", 10_080).saturating_mul(60));
+    let idle = time("producer.id.expiration.ms", 86_400_000);
     let lives = [
         retention + time("offsets.retention.check.interval.ms", 600_000),
         time("transactional.id.expiration.ms", 604_800_000)
             + time("transaction.remove.expired.transaction.cleanup.interval.ms", 3_600_000),
-        time("producer.id.expiration.ms", 86_400_000) + time("producer.id.expiration.check.interval.ms", 600_000),
+        // Only our broker shows its producers. It looks for idle ones once per expiration, and at least every ten minutes.
+        idle + idle.min(Duration::from_secs(600)),
     ];
     let expiry =
         (!scenario.actions().any(|action| action.word().starts_with("clock-") || action.word() == "alter-config"))
