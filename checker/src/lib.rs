@@ -38,6 +38,7 @@ pub use evidence::end_state::{
     Idle, ImageEnd, LastBatch, OffsetEntry, PartitionEnd, ProducerRow, Readable, ReplicaEnd, SegmentEnd, SnapshotEnd,
     TimeEntry, Unrecovered,
 };
+pub use evidence::grant::{Grant, MarkerRequest};
 pub use evidence::history::{
     Acks, Assign, CommitOffsets, ConfigAsk, ConfigRequest, EndTransaction, FetchOffsets, GroupProtocol, History,
     InitProducer, Isolation, MetadataRead, Op, OpId, OpKind, Outcome, PartitionRead, Poll, ProducerIdRequest, Read,

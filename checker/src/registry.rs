@@ -503,6 +503,10 @@ checks! {
         "A controller answered before its change was committed",
         "The controller answers a request only after the records behind the answer are committed.",
         "KIP-631";
+    RIGHT_TO_SEND = WhiteBox(FilesAndMessages) "right-to-send",
+        "A node granted or confirmed something without the right to do so",
+        "A fetch, a vote, a marker or a successful response follows from the role, the log and the disk that its sender has at that moment.",
+        "KIP-98, KIP-497, KIP-595, KIP-631, KIP-730, KIP-848, KIP-996";
     DELETED_SEGMENTS = WhiteBox(FilesAndMessages) "deleted-segments",
         "Retention deleted the wrong segments",
         "Retention deletes whole, committed segments that are beyond a limit of time or size, the oldest first, and never the active one.",

@@ -5,6 +5,7 @@ pub(crate) mod calls;
 pub(crate) mod conditions;
 pub(crate) mod context;
 pub(crate) mod end_state;
+pub(crate) mod grant;
 pub(crate) mod history;
 pub(crate) mod ledger;
 mod pairs;

@@ -24,6 +24,7 @@ pub enum Rule {
     CoordinatorAwaitsItsLog,
     OffsetsFollowFromBothTiers,
     OnlyReplicasAreEligible,
+    BrokersAnswerAfterCommits,
 }
 
 impl Rule {
@@ -45,6 +46,9 @@ impl Rule {
             Rule::HungDiskEndsLeadership => "a leader whose disk hangs gives up its partitions",
             Rule::CandidateAsksAgainAfterRestart => "a candidate asks for pre-votes again after a restart",
             Rule::OnlyReplicasAreEligible => "a description lists no eligible leader that a reassignment has removed",
+            Rule::BrokersAnswerAfterCommits => {
+                "a leader or coordinator confirms a change only after it has seen its commit"
+            }
             Rule::ProducerIdsAreReady => "a broker has producer ids before the first client asks for one",
             Rule::ReplicaChangesAtOnce => "the records and the bounds in a response are those of one moment",
             Rule::OnlyEpochsWithRecordsCount => "the end of a leader epoch follows from the records alone",

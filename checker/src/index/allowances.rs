@@ -224,7 +224,7 @@ impl<'a> Index<'a> {
         // Then any transaction may have another outcome than its client's.
         let is_undecided = || {
             self.reached_at_end([partition]).is_some()
-                || self.listed(|entry| entry.reason == Reason::LateEndTxn).is_some()
+                || self.listed(|entry| matches!(entry.lost, Lost::TransactionEnd { .. })).is_some()
         };
         !counts
             || send.is_tombstone
@@ -299,7 +299,7 @@ impl<'a> Index<'a> {
         self.ids.get(&session).copied().unwrap_or_default()
     }
 
-    /// Whether a late EndTxn has ended a transaction, and not its client.
+    /// Whether a late EndTxn or marker has ended a transaction, and not its client.
     pub(crate) fn ended_late(&self, transaction: &Transaction) -> Option<Reason> {
         let begin = self.op(transaction.begin);
         self.listed(|entry| {

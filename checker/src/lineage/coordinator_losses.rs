@@ -227,6 +227,10 @@ impl CoordinatorLosses {
         self.transactions.get(id).is_some_and(|known| any_between(&known.aborts, from, to))
     }
 
+    pub(crate) fn id_of(&self, producer: ProducerId) -> Option<&TransactionalId> {
+        self.owners.get(&producer)
+    }
+
     fn of_producer(&self, producer: ProducerId) -> Option<&Transactional> {
         self.transactions.get(self.owners.get(&producer)?)
     }

@@ -17,7 +17,7 @@ pub(super) struct Coordinators {
     epochs: Epochs,
     pub(super) logs: Logs,
     deletions: Deletions,
-    transactions: Transactions,
+    pub(super) transactions: Transactions,
     pub(super) answers: CoordinatorAnswers,
     pub(super) descriptions: descriptions::Coordinators,
 }
@@ -54,9 +54,7 @@ impl WhiteBox {
                 transactions.appended(source, out, partitions.get(fact.partition), fact, losses);
             }
             Observation::Appended(fact) if change.is_new_batch => transactions.copied(at, fact),
-            Observation::HighWatermark(fact)
-                if fact.role == ReplicaRole::Leader && partitions.get(fact.partition).coordinator.is_some() =>
-            {
+            Observation::HighWatermark(fact) if fact.role == ReplicaRole::Leader => {
                 transactions.committed(source, out, fact, losses);
             }
             Observation::Acknowledged(fact) => transactions.acknowledged(source, out, fact, losses),

@@ -1,6 +1,7 @@
 //! The white box: checks what brokers and controllers report, while the run goes on.
 
 mod coordinators;
+mod grants;
 mod lag;
 mod metadata;
 mod operations;
@@ -55,6 +56,7 @@ pub struct WhiteBox {
     reassignments: Reassignments,
     proposals: Proposals,
     claims: Claims,
+    past: grants::Past,
     directories: Directories,
     /// See [`Self::folder_lost`].
     lost_folders: LeanSet<(NodeId, String)>,
@@ -91,6 +93,7 @@ impl WhiteBox {
             reassignments: Reassignments::default(),
             proposals: Proposals::default(),
             claims: Claims::default(),
+            past: grants::Past::default(),
             directories: Directories::default(),
             lost_folders: LeanSet::new(),
             eligible: EligibleLeaders::default(),
@@ -145,6 +148,7 @@ impl WhiteBox {
         self.observe_quorum(at, node, incarnation, fact);
         self.queries.observe(at, node, &mut self.partitions, fact);
         self.observe_coordinators(at, node, incarnation, fact, change);
+        self.remember_for_grants(at, node, fact);
 
         let source = Source { ctx: &self.ctx, at, node, incarnation };
         self.claims.observe(source, &mut self.findings, (&self.registrations, &self.partitions), fact);
@@ -158,6 +162,18 @@ impl WhiteBox {
             self.surroundings.change(at, conditions.clone());
             self.calm.conditions_changed(at, &self.surroundings);
         }
+    }
+
+    /// A fault drops or delays a message to or from `node`. Its links count as leaky until the next [`Self::conditions_changed`].
+    pub fn message_hit(&mut self, at: SimTime, node: NodeId) {
+        let mut conditions = self.surroundings.conditions().clone();
+        for other in self.ctx.nodes.keys().copied().filter(|other| *other != node).chain([Conditions::CLIENTS]) {
+            let link = (node.min(other), node.max(other));
+            if conditions.cut.insert(link) {
+                conditions.leaky.insert(link);
+            }
+        }
+        self.conditions_changed(at, &conditions);
     }
 
     /// A step of the scenario is at work that [`Conditions`] do not show, such as a fault of a client.
@@ -439,6 +455,7 @@ impl WhiteBox {
         self.partitions.sets.iter().for_each(|set| set.list_losses(&self.ctx, &mut ledger));
         self.coordinator_losses.list(&self.partitions.homes, &mut ledger);
         ledger.extend_from_slice(&self.retries);
+        ledger.extend_from_slice(self.coordinators.transactions.ended_late());
         ledger.lean_sort_by_key(|entry| entry.at);
         ledger
     }

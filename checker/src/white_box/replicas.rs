@@ -37,6 +37,9 @@ impl WhiteBox {
             Observation::HighWatermark(fact) => {
                 let set = partitions.get(fact.partition);
                 set.high_watermark_moved(source, out, fact);
+                if fact.role == broker_types::ReplicaRole::Leader {
+                    self.eligible.high_watermark_moved(source, out, set, fact.high_watermark);
+                }
                 if set.is_registered_leader(node) {
                     set.progressed(&self.ctx, &self.surroundings, at, out);
                 }

@@ -13,6 +13,7 @@ mod deposed;
 mod directories;
 mod excuses;
 mod facts;
+mod grants;
 mod groups;
 mod lag;
 mod losses;
@@ -208,6 +209,10 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
             Event::Voters(call) => judge.voter_call_ended(call),
             Event::Under(conditions) => judge.conditions_changed(at, conditions),
             Event::Sends(request) => judge.sent(at, request.clone()),
+            Event::Grants(node, ms, grant) => {
+                let call = checker::Call { broker: NodeId(*node), sent: SimTime(at.0 - ms * 1_000_000), ended: at };
+                judge.granted(call, grant);
+            }
             Event::Gets(ms, received) => {
                 let call = checker::Call { broker: NodeId(2), sent: SimTime(at.0 - ms * 1_000_000), ended: at };
                 judge.received(call, received);
@@ -273,7 +278,7 @@ fn a_legal_story_has_no_violation_and_an_opportunity_for_every_check() {
     assert_eq!(fired(&others), Vec::<&str>::new(), "{}", evidence(&others));
     let calm = calm::judge(&[calm::story(), vec![calm::fetches(1, true)], shares::legal()].concat());
     assert_eq!(fired(&calm), Vec::<&str>::new(), "{}", evidence(&calm));
-    let results = judge(&[story(), tiers::legal()].concat());
+    let results = judge(&[story(), tiers::legal(), vec![grants::legal()]].concat());
     assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));
     for (((result, other), third), calm) in results.iter().zip(&others).zip(judge(&voters::legal_story())).zip(calm) {
         assert!(
@@ -331,6 +336,7 @@ fn all_changes() -> impl Iterator<Item = &'static (&'static str, &'static str, C
         .chain(tiers::CHANGES)
         .chain(shares::CHANGES)
         .chain(claims::CHANGES)
+        .chain(grants::CHANGES)
 }
 
 #[test]
@@ -344,6 +350,7 @@ fn a_rule_that_is_off_hides_only_its_own_violation() {
             &["a leader restarts and continues in its epoch", "a broker registers again before it is fenced"],
         ),
         (Rule::RemovedLeaderStopsAtOnce, &["a leader goes on after its removal"]),
+        (Rule::BrokersAnswerAfterCommits, &["a leader confirms a record that is not committed"]),
         (Rule::SingleVoterSyncsFirst, &[]),
         (Rule::CleanerKeepsEpochStarts, &[]),
     ] {

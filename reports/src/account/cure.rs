@@ -74,7 +74,7 @@ impl Cure {
             Reason::ProducerExpired => &[(Cure::ProducerExpiration, true)],
             Reason::ProducerTrimmed => &[(Cure::RetentionAboveDelivery, rules.cleanup.retention_ms.is_some())],
             Reason::OffsetsExpired => &[(Cure::OffsetsRetention, true)],
-            Reason::LateEndTxn => &[(Cure::TransactionVersion, true)],
+            Reason::LateEndTxn | Reason::LateMarker => &[(Cure::TransactionVersion, true)],
             Reason::StartedAtEnd => &[(Cure::Earliest, true)],
             Reason::Trimmed => &[
                 (Cure::RetentionTime, rules.cleanup.retention_ms.is_some()),

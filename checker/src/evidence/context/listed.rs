@@ -37,6 +37,9 @@ impl LedgerEntry {
             Lost::TransactionState { id } => {
                 format!("the coordinator of transactional id {id} lost its latest records")
             }
+            Lost::TransactionEnd { id } if self.reason == crate::Reason::LateMarker => {
+                format!("a late copy of a marker ended a later transaction of {id}")
+            }
             Lost::TransactionEnd { id } => format!("a late EndTxn ended a later transaction of {id}"),
             Lost::ProducerState { partition, producer, offset } => {
                 format!("producer {producer} had expired in {} when it wrote offset {offset}", name(partition))

@@ -79,6 +79,9 @@ reasons! {
     StartedAtEnd "started-at-end",
         "With auto.offset.reset=latest, a group without a valid offset starts at the end of the log, and a member keeps its offset in a topic that is created again.",
         Some("auto.offset.reset=earliest");
+    LateMarker "late-marker",
+        "Before transaction version 2, a late copy of a marker can end a later transaction of its producer in one partition.",
+        Some("transaction.version=2 with clients of Kafka 4");
 }
 
 impl Reason {

@@ -7,7 +7,9 @@ use crate::findings::{Checked, ensure};
 use crate::lineage::coordinator_losses::CoordinatorLosses;
 use crate::lineage::recent::Recent;
 use broker_types::lean::{LeanMap, LeanSet};
-use broker_types::observation::{CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, MemberChanged};
+use broker_types::observation::{
+    CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, MemberChanged, TransactionChanged,
+};
 use broker_types::{
     CoordinatorKind, GroupId, GroupState, MemberId, NodeId, Observation, ProducerEpoch, ProducerId, TopicId,
     TopicIdPartition, TransactionState, TransactionalId,
@@ -27,7 +29,7 @@ struct Group {
 pub(crate) struct Coordinators {
     groups: LeanMap<(NodeId, GroupId), Group>,
     /// `None` if the node has reported nothing since it loaded the id.
-    transactions: LeanMap<(NodeId, TransactionalId), Recent<Option<Transaction>>>,
+    transactions: LeanMap<(NodeId, TransactionalId), Recent<Option<TransactionChanged>>>,
     deleted_topics: LeanSet<TopicId>,
 }
 
@@ -53,7 +55,7 @@ impl Coordinators {
             }
             Observation::TransactionChanged(fact) => {
                 let states = self.transactions.entry((node, fact.transactional_id.clone())).or_default();
-                states.push(at, Some((fact.producer, fact.producer_epoch, fact.state)));
+                states.push(at, Some(fact.clone()));
             }
             Observation::TopicDeleted(fact) => self.deleted_topics.extend([fact.topic]),
             _ => {}
@@ -76,6 +78,16 @@ impl Coordinators {
                 states.push(at, None);
             }
         }
+    }
+
+    /// The states that a coordinator had during a call. `None` if some are forgotten.
+    pub(crate) fn transaction_during(&self, call: Call, id: &TransactionalId) -> Option<Vec<&TransactionChanged>> {
+        during(call, self.transactions.get(&(call.broker, id.clone())))
+    }
+
+    /// The same for a member.
+    pub(crate) fn member_during(&self, call: Call, group: &GroupId, member: &MemberId) -> Option<Vec<&MemberChanged>> {
+        during(call, self.groups.get(&(call.broker, group.clone())).and_then(|group| group.members.get(member)))
     }
 
     pub(crate) fn check_group(
@@ -149,7 +161,8 @@ impl Coordinators {
         found: Option<(ProducerId, Option<ProducerEpoch>, &str)>,
     ) -> Checked {
         let states = self.transactions.get(&(call.broker, id.clone()))?.since(call.sent)?;
-        let states: Vec<Transaction> = states.copied().collect::<Option<_>>()?;
+        let short = |fact: &TransactionChanged| (fact.producer, fact.producer_epoch, fact.state);
+        let states: Vec<Transaction> = states.map(|state| state.as_ref().map(short)).collect::<Option<_>>()?;
         let is_right = states.iter().any(|&(producer, epoch, state)| match found {
             Some(found) => found == (producer, found.1.and(Some(epoch)), format!("{state:?}").as_str()),
             None => state == TransactionState::Dead,
@@ -166,6 +179,10 @@ impl Coordinators {
         });
         results.reduce(Result::and)
     }
+}
+
+fn during<T>(call: Call, states: Option<&Recent<Option<T>>>) -> Option<Vec<&T>> {
+    states.map_or(Some(Vec::new()), |states| Some(states.since(call.sent)?.flatten().collect()))
 }
 
 fn last_report(fact: &Option<impl std::fmt::Debug>) -> String {

@@ -56,6 +56,13 @@ impl State {
         }
     }
 
+    /// Whether a fact is the present state of a transaction.
+    fn has(&self, fact: &CoordinatorFact) -> bool {
+        let CoordinatorFact::Transaction(fact) = fact else { return false };
+        let essence = |one: &TransactionChanged| (one.producer, one.producer_epoch, one.state);
+        self.transactions.get(&fact.transactional_id).map(essence) == Some(essence(fact))
+    }
+
     fn group(&mut self, name: &GroupId) -> &mut Group {
         self.groups.entry(name.clone()).or_default()
     }
@@ -191,9 +198,14 @@ impl Logs {
         log.committed(epoch, end);
         let path = log.path(epoch, end).filter(|path| log.survives_cleaning(path));
         let (mut state, mut offsets) = (State::default(), Offsets::default());
+        let former = self.coordinators.get(&(source.node, home));
         for fact in facts {
             self.producers.check_owner(source, out, fact);
             self.producers.committed(epoch, fact);
+            // If a node is elected again, that commits the last writes of its former coordinator, which may still act on them.
+            if let Some(former) = former.filter(|former| former.state.has(fact)) {
+                self.producers.committed(former.epoch, fact);
+            }
             offsets.apply(fact);
             match fact {
                 CoordinatorFact::Member(fact) => state.group(&fact.group).member_loaded(source, out, fact),

@@ -9,7 +9,7 @@ use crate::steps::replication::replica_set::ReplicaSet;
 use crate::verdict::about;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{FeatureChanged, PartitionChanged};
-use broker_types::{NodeId, TopicIdPartition};
+use broker_types::{NodeId, Offset, TopicIdPartition};
 use checker_histories::Proof;
 
 #[derive(Clone, Debug, Default)]
@@ -123,10 +123,11 @@ impl EligibleLeaders {
             let lacks = |node| format!("{} is not eligible, although it had no unclean shutdown", name(node));
             let (extra, missing) = self.wrong_members(source, old, fact);
             let (waiting, missing): (Vec<_>, Vec<_>) = missing.into_iter().partition(|node| self.silent.contains(node));
+            let elected = fact.leader.filter(|_| self.candidate(fact) == Candidate::Eligible);
             let wrong = extra
                 .map(|node| format!("{} is eligible, but the high watermark may have passed it", name(node)))
                 .or_else(|| missing.first().copied().map(lacks))
-                .or_else(|| self.incomplete(source, set, fact));
+                .or_else(|| self.incomplete(source, set, &fact.elr, elected));
             match wrong {
                 Some(wrong) => out.violation(ELIGIBLE_LEADERS, source, || proof(wrong)),
                 None => self
@@ -158,11 +159,28 @@ impl EligibleLeaders {
         (fact.elr.iter().copied().find(|node| !is_expected(node)), missing)
     }
 
-    /// An eligible replica that lacks committed records.
-    fn incomplete(&self, source: Source<'_>, set: &ReplicaSet, fact: &PartitionChanged) -> Option<String> {
+    /// A leader must not commit anything while a replica outside its ISR is eligible.
+    pub(crate) fn high_watermark_moved(&self, source: Source<'_>, out: &mut Findings, set: &ReplicaSet, to: Offset) {
+        let Some(known) = self.partitions.get(&set.id()).filter(|known| !known.elr.is_empty()) else { return };
+        out.opportunity(ELIGIBLE_LEADERS, 1);
+        let Some(wrong) = self.incomplete(source, set, &known.elr, None) else { return };
+        out.violation(ELIGIBLE_LEADERS, source, || {
+            let (partition, node, at) = (source.partition(set.id()), source.name(), source.time());
+            let moved = format!("{partition}: {node} moved its high watermark to {to} at {at}");
+            about(source.ctx, set.id(), None, vec![moved, wrong])
+        });
+    }
+
+    /// One of these replicas that lacks committed records.
+    fn incomplete(
+        &self,
+        source: Source<'_>,
+        set: &ReplicaSet,
+        elr: &[NodeId],
+        elected: Option<NodeId>,
+    ) -> Option<String> {
         let committed = set.committed()?;
-        let elected = fact.leader.filter(|_| self.candidate(fact) == Candidate::Eligible);
-        fact.elr.iter().copied().filter(|node| !self.unregistered.contains(node)).chain(elected).find_map(|node| {
+        elr.iter().copied().filter(|node| !self.unregistered.contains(node)).chain(elected).find_map(|node| {
             let log = set.log_of(node)?;
             let differs = log.first_difference(committed, committed.start(), committed.end());
             let offset = differs.or((log.end() < committed.end()).then_some(log.end()))?;

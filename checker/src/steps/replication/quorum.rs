@@ -1,6 +1,7 @@
 //! Elections of the metadata quorum (KRaft, KIP-595).
 
 use crate::evidence::conditions::VoterList;
+use crate::evidence::history::SimTime;
 use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::{QUORUM_EPOCH_MONOTONE, QUORUM_LEADER_PER_EPOCH, QUORUM_ROLES, QUORUM_VOTE};
@@ -16,6 +17,8 @@ type Process = (NodeId, u32);
 pub(crate) struct Quorum {
     leaders: LeanMap<LeaderEpoch, KnownLeader>,
     winners: LeanMap<LeaderEpoch, Process>,
+    /// When the winner of the highest epoch won.
+    newest_since: SimTime,
     votes: LeanMap<(NodeId, LeaderEpoch), NodeId>,
     epochs: LeanMap<NodeId, LeaderEpoch>,
     /// The epoch in which each node last asked for pre-votes, and its incarnation.
@@ -32,6 +35,19 @@ struct KnownLeader {
 }
 
 impl Quorum {
+    pub(crate) fn vote_of(&self, voter: NodeId, epoch: LeaderEpoch) -> Option<NodeId> {
+        self.votes.get(&(voter, epoch)).copied()
+    }
+
+    pub(crate) fn has_won(&self, node: NodeId, epoch: LeaderEpoch) -> bool {
+        self.winners.get(&epoch).is_some_and(|(winner, _)| *winner == node)
+    }
+
+    /// Whether `node` has had the highest epoch of all leaders from `time` on.
+    pub(crate) fn was_newest_since(&self, node: NodeId, time: SimTime) -> bool {
+        self.newest_since <= time && self.winners.values().next_back().is_some_and(|(winner, _)| *winner == node)
+    }
+
     /// The reporting node follows `leader`, or leads itself.
     pub(crate) fn has_leader(&mut self, source: Source<'_>, out: &mut Findings, epoch: LeaderEpoch, leader: NodeId) {
         out.opportunity(QUORUM_LEADER_PER_EPOCH, 1);
@@ -65,6 +81,9 @@ impl Quorum {
         let votes = voters.iter().filter(|(voter, _)| self.votes.get(&(*voter, epoch)) == Some(&source.node)).count();
         if !voters.is_empty() && votes * 2 <= voters.len() {
             wrong_role(source, out, leads, || format!("{votes} of {} voters voted for it", voters.len()));
+        }
+        if self.winners.keys().all(|earlier| *earlier < epoch) {
+            self.newest_since = source.at;
         }
         let winner = (source.node, source.incarnation);
         let known = *self.winners.entry(epoch).or_insert(winner);
@@ -120,7 +139,7 @@ impl Quorum {
     pub(crate) fn resigned(&mut self, source: Source<'_>, out: &mut Findings, fact: &QuorumResigned) {
         let epoch = fact.epoch;
         out.opportunity(QUORUM_ROLES, 1);
-        if self.winners.get(&epoch).is_none_or(|(winner, _)| *winner != source.node) {
+        if !self.has_won(source.node, epoch) {
             let resigned = || format!("resigned as leader of quorum epoch {epoch}");
             wrong_role(source, out, resigned, || "it had not won that epoch".to_owned());
         }

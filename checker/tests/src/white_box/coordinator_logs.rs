@@ -383,3 +383,18 @@ fn an_upgraded_group_may_lack_a_partition_only_until_its_next_epoch() {
     };
     assert_eq!([3, 4].map(fired), [vec![], vec!["stable-group"]]);
 }
+
+#[test]
+fn a_coordinator_may_act_on_a_decision_that_the_next_epoch_of_its_own_node_has_committed() {
+    let fails = |next_leader| {
+        let decision = |epoch| fact_in(epoch, transaction("transfer", 50, 0, PrepareAbort, &[1]));
+        let mut log = Log::new(CoordinatorKind::Transaction);
+        log.appends(2, decision(2));
+        log.says(next_leader, restored(CoordinatorKind::Transaction, 3, 1, &[decision(3)]));
+
+        let Says(node, _, written) = marker(0, 2, false) else { unreachable!("a marker is an observation") };
+        log.says(node, written);
+        log.fired().contains(&"transaction-markers".to_owned())
+    };
+    assert_eq!([2, 3].map(fails), [false, true]);
+}

@@ -39,6 +39,8 @@ pub(super) enum Event {
     Sends(checker::Sent),
     /// Broker 2 answered a request after this many milliseconds.
     Gets(u64, checker::Received),
+    /// A node sends a message, this many milliseconds after the request.
+    Grants(i32, u64, checker::Grant),
     /// The client with this producer id sent EndTxn.
     Commits(i64),
 }

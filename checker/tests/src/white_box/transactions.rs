@@ -109,6 +109,11 @@ fn the_next_leader_may_write_its_marker_at_the_offset_of_a_stale_one() {
     }
     let kept = [events.clone(), vec![Says(2, 0, kept), complete.clone()]].concat();
     assert!(!after(&kept).contains(&"transaction-markers".to_owned()), "the next leader has it, too");
+    for (to, fails) in [(9, true), (10, false)] {
+        let moved = Says(2, 0, super::watermark(partition(1), 3, to, 10, broker_types::ReplicaRole::Leader));
+        let fired = after(&[events.clone(), vec![moved, complete.clone()]].concat());
+        assert_eq!(fired.contains(&"transaction-markers".to_owned()), fails, "with the high watermark at {to}");
+    }
     events.extend([by_next_leader(control), by_next_leader(marker(9, 6, true)), complete]);
     assert!(!after(&events).contains(&"transaction-markers".to_owned()), "{:?}", after(&events));
 }

@@ -13,7 +13,7 @@ const SEGMENT: usize = 60_000;
 /// Ports of clients. Wireshark must not take them for well-known ones.
 const FIRST_PORT: u64 = 20_000;
 
-pub(super) struct Capture {
+pub(crate) struct Capture {
     file: BufWriter<File>,
     /// How many bytes each side of a connection has sent: the one that opened it, then the other.
     sent: LeanMap<ConnectionId, [u64; 2]>,
@@ -28,7 +28,7 @@ pub(crate) fn address(host: HostId) -> [u8; 4] {
 }
 
 impl Capture {
-    pub(super) fn create(path: &Path) -> io::Result<Self> {
+    pub(crate) fn create(path: &Path) -> io::Result<Self> {
         let mut file = BufWriter::new(File::create(path)?);
         // pcap 2.4 with nanoseconds; packets begin with their IP header.
         file.write_all(&0xa1b2_3c4d_u32.to_le_bytes())?;

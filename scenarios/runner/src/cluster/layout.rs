@@ -12,6 +12,8 @@ pub struct Layout {
     pub partitions: BTreeMap<String, BTreeSet<NodeId>>,
     /// The partition that stores each group and each transactional id.
     pub homes: BTreeMap<String, String>,
+    /// The partitions of the transaction that each transactional id has left open.
+    pub open_transactions: BTreeMap<String, Vec<String>>,
 }
 
 impl Layout {
@@ -25,6 +27,9 @@ impl Layout {
         }
         let homes = view.coordinated().into_iter().map(|((_, name), home)| (name, view.partition_name(home)));
         let nodes = nodes.map(|node| (node_name(node), node)).lean_collect();
-        Layout { nodes, partitions, homes: homes.lean_collect() }
+        let open = view.open_transactions.iter().map(|(id, partitions)| {
+            (id.as_str().to_owned(), partitions.iter().map(|partition| view.partition_name(*partition)).collect())
+        });
+        Layout { nodes, partitions, homes: homes.lean_collect(), open_transactions: open.lean_collect() }
     }
 }

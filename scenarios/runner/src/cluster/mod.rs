@@ -12,6 +12,8 @@ mod edited_files;
 mod encoding;
 pub mod events;
 pub mod failures;
+mod frames;
+mod grants;
 mod group_settings;
 mod layout;
 pub mod mailbox;
@@ -498,8 +500,9 @@ impl Cluster {
             hosts.keys().filter_map(|node| Some((*node, scenario.cluster.rack_of(*node)?.to_owned()))).lean_collect();
         let voters = scenario.cluster.controller_ids().collect();
 
-        let requests = RequestFaults::watch(&world, scenario, !ports.is_empty(), shared.sample(), inbox.clone());
-        Cluster { world, hosts, racks, voters, shared, requests, inbox }
+        let cluster = Cluster { world, hosts, racks, voters, shared, requests: RequestFaults::default(), inbox };
+        cluster.watch_network(None);
+        cluster
     }
 
     pub fn start_all(&self) {

@@ -1,20 +1,21 @@
 //! Drops or delays a single request or response.
 //!
 //! The simulator shows each write on a connection between two hosts to a [`Watcher`], which finds the beginning of Kafka's
-//! messages in it. It also feeds the sample of the timeline; a run that needs neither has no watcher. A request that a node sends
+//! messages in it. It also feeds the sample of the timeline, and the judge. A request that a node sends
 //! to itself never crosses the network, so it cannot be hit.
 
+use super::Cluster;
 use super::capture::Capture;
-use super::derived::{Inbox, Streams};
+use super::derived::{self, Inbox};
+use super::frames::Streams;
+use super::grants::{self, Grants};
 use super::traffic::{self, Sample};
 use broker_types::lean::LeanMap;
 use bytes::Bytes;
 use reports::{Flow, MessageKind};
-use scenarios_file::{Action, Api, Scenario};
-use sim::{ConnectionId, HostId, NetworkTap, Sent, SimTime, TapVerdict, World};
+use scenarios_file::Api;
+use sim::{ConnectionId, HostId, NetworkTap, Sent, SimTime, TapVerdict};
 use std::collections::VecDeque;
-use std::io;
-use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -30,7 +31,7 @@ pub enum Message {
 pub struct RequestFault {
     pub message: Message,
     pub api_key: i16,
-    /// The hosts that receive the request and send the response.
+    /// The hosts that receive the request and send the response. After the hit, only the one that it has hit.
     pub servers: Vec<HostId>,
     /// 1 hits the next matching message, and 0 none.
     pub countdown: u32,
@@ -72,54 +73,26 @@ pub(crate) struct LateReaders {
 /// The end of the client id with which a broker reads that topic.
 const READER: &[u8] = b"-remote-metadata";
 
-impl RequestFaults {
-    /// Starts to watch the network if the run can have such a fault. Call it before the first connection exists: a watcher
-    /// that starts in the middle of a message cannot find the next one.
-    pub fn watch(
-        world: &World,
-        scenario: &Scenario,
-        takes_new_steps: bool,
-        sample: Option<Sample>,
-        inbox: Option<Inbox>,
-    ) -> Self {
-        let faults = RequestFaults::default();
-        let is_needed = scenario.actions().any(|action| {
-            matches!(
-                action,
-                Action::DropRequest(_)
-                    | Action::DelayRequest(_)
-                    | Action::DropResponse(_)
-                    | Action::DelayResponse(_)
-                    | Action::LateStoreMetadata(_)
-            )
-        });
-        if is_needed || takes_new_steps || sample.is_some() || inbox.is_some() {
-            world.set_tap(Box::new(Watcher {
-                faults: faults.clone(),
-                sample,
-                streams: inbox.map(Streams::new),
-                ..Watcher::default()
-            }));
-        }
-        faults
-    }
-
-    /// Writes everything that hosts send to each other into a file. Call it before the first connection exists.
-    ///
-    /// # Errors
-    /// If the file cannot be created.
-    pub fn capture(&self, world: &World, file: &Path, sample: Option<Sample>, inbox: Option<Inbox>) -> io::Result<()> {
-        let capture = Some(Capture::create(file)?);
-        world.set_tap(Box::new(Watcher {
-            faults: self.clone(),
+impl Cluster {
+    /// Starts to watch the network, and writes all that hosts send to each other into `capture`. Call it before the first connection
+    /// exists: a watcher that starts in the middle of a message cannot find the next one.
+    pub(crate) fn watch_network(&self, capture: Option<Capture>) {
+        let streams = match self.inbox {
+            Some(_) => Streams::new(|api| grants::is_evidence(api) || derived::is_evidence(api)),
+            None => Streams::new(grants::is_evidence),
+        };
+        self.world.set_tap(Box::new(Watcher {
+            faults: self.requests.clone(),
             capture,
-            sample,
-            streams: inbox.map(Streams::new),
+            sample: self.shared.sample(),
+            judged: Some((streams, Grants::of(self))),
+            inbox: self.inbox.clone(),
             ..Watcher::default()
         }));
-        Ok(())
     }
+}
 
+impl RequestFaults {
     fn lock(&self) -> MutexGuard<'_, Vec<RequestFault>> {
         self.faults.lock().expect("a world has one thread")
     }
@@ -182,7 +155,9 @@ struct Watcher {
     connections: LeanMap<ConnectionId, Exchange>,
     capture: Option<Capture>,
     sample: Option<Sample>,
-    streams: Option<Streams>,
+    judged: Option<(Streams, Grants)>,
+    /// With derived facts, a message is judged after the facts that it shows.
+    inbox: Option<Inbox>,
     /// The messages of the last write, until their arrival is known.
     sending: Vec<(SimTime, Flow)>,
     /// Empty between two writes; kept for its capacity.
@@ -210,8 +185,11 @@ impl NetworkTap for Watcher {
             self.sending.push((sent.at, flow));
             return TapVerdict::Pass;
         }
-        if let Some(streams) = &mut self.streams {
-            streams.add(sent);
+        if let Some((streams, grants)) = &mut self.judged {
+            streams.add(sent, &mut |message| match &self.inbox {
+                Some(inbox) => inbox.message_sent(message),
+                None => _ = grants.check(&message),
+            });
         }
         let Exchange { requests, responses, open, is_reader } = self.connections.entry(sent.connection).or_default();
         let api_keys = &mut self.api_keys;
@@ -254,7 +232,11 @@ impl NetworkTap for Watcher {
             }) {
                 fault.countdown -= 1;
                 if fault.countdown == 0 {
-                    fault.hit_at = Some(sent.at);
+                    (fault.hit_at, fault.servers) = (Some(sent.at), vec![server]);
+                    // A correct error can reach a client before the runner has its next turn.
+                    if let Some((_, grants)) = &self.judged {
+                        grants.message_hit(sent.at, server);
+                    }
                     self.faults.hits().notify_one();
                     verdict = match (fault.delay, verdict) {
                         (None, _) | (_, TapVerdict::Reset) => TapVerdict::Reset,
@@ -278,8 +260,11 @@ impl NetworkTap for Watcher {
         if let Some(capture) = &mut self.capture {
             capture.close(connection);
         }
-        if let Some(streams) = &mut self.streams {
+        if let Some((streams, _)) = &mut self.judged {
             streams.close(connection);
+        }
+        if let Some(inbox) = &self.inbox {
+            inbox.connection_closed(connection);
         }
     }
 }

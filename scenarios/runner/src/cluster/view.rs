@@ -110,7 +110,7 @@ pub struct View {
     /// The newest producer id of each transactional id.
     producers: LeanMap<TransactionalId, ProducerId>,
     /// The partitions of each transaction that has not ended.
-    open_transactions: LeanMap<TransactionalId, Box<[TopicIdPartition]>>,
+    pub(super) open_transactions: LeanMap<TransactionalId, Box<[TopicIdPartition]>>,
     /// Events for the timeline, in order of time.
     pub events: Vec<Event>,
     /// The number of events that were not kept.

@@ -7,6 +7,7 @@ use super::options::{Options, Phase};
 use super::rules;
 use super::setup::Setup;
 use super::time_limits::{self, BOOT};
+use crate::cluster::capture::Capture;
 use crate::cluster::capture::address;
 use crate::cluster::{Behavior, Cluster, bootstrap, derived};
 use crate::faults::new_topic;
@@ -93,7 +94,7 @@ pub(super) fn start_nodes(
     let captured = options
         .capture
         .as_deref()
-        .map(|file| (file, cluster.requests.capture(&world, file, scene.shared.sample(), cluster.inbox.clone())));
+        .map(|file| (file, Capture::create(file).map(|capture| cluster.watch_network(Some(capture)))));
     let deriving = cluster.inbox.clone().map(|inbox| derived::watch(&cluster, inbox, &scenario.cluster));
     cluster.start_all();
 

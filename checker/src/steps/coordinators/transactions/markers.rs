@@ -1,8 +1,9 @@
 //! Transactional data in partitions, and the markers that end it.
 
 use super::{Key, states::States};
+use crate::evidence::grant::MarkerRequest;
 use crate::evidence::history::SimTime;
-use crate::evidence::ledger::Reason;
+use crate::evidence::ledger::{LedgerEntry, Lost, Reason};
 use crate::findings::{AtRisk, Findings, Source};
 use crate::lineage::coordinator_losses::CoordinatorLosses;
 use crate::registry::{CheckInfo, TRANSACTION_DATA, TRANSACTION_MARKERS};
@@ -36,6 +37,10 @@ pub(crate) struct Markers {
     latest: LeanMap<Key, Latest>,
     /// Where the coordinator epoch of the markers changes in the leader's log, and to what.
     coordinators: LeanMap<Key, Vec<(Offset, LeaderEpoch)>>,
+    /// When each copy of a marker was sent that has not been written.
+    pub(super) on_their_way: LeanMap<MarkerRequest, Vec<SimTime>>,
+    /// The transactions that such a copy has ended.
+    pub(super) ended_late: Vec<LedgerEntry>,
 }
 
 /// One comparison of a partition with the coordinator of a producer. It spans two logs, so it is a promise.
@@ -128,6 +133,7 @@ impl Markers {
         losses: &CoordinatorLosses,
     ) {
         let key = (marker.partition, marker.producer);
+        let sent = self.take_copy(source, marker);
         let case = Case::new(out, TRANSACTION_MARKERS, source, key, of_coordinator(key, losses));
         let latest = self.latest.entry(key).or_default();
         let decided = if marker.commit { "committed" } else { "aborted" };
@@ -148,11 +154,25 @@ impl Markers {
             true => matches!(state, TransactionState::PrepareCommit | TransactionState::CompleteCommit),
             false => matches!(state, TransactionState::PrepareAbort | TransactionState::CompleteAbort),
         };
-        // A repeated marker may come at any time. It ends nothing.
-        let is_repeat = latest.open.is_none() && latest.marker.is_some();
-        if let Some(state) = state.filter(|state| !is_repeat && !fits(state)) {
+        if let Some(state) = state.filter(|state| !fits(state)) {
+            // A repeated marker may come at any time. It ends nothing.
+            if latest.open.is_none() && latest.marker.is_some() {
+                latest.marked_at = source.at;
+                return;
+            }
+
+            // Only before version 2 can a marker have the epoch of later data. Then no leader can recognize a late copy.
+            let is_late = source.ctx.transaction_version.0 < 2
+                && latest
+                    .open
+                    .zip(sent)
+                    .is_some_and(|(open, sent)| sent < open.at && open.epoch == marker.producer_epoch);
+            if let Some(id) = losses.id_of(marker.producer).filter(|_| is_late) {
+                let lost = Lost::TransactionEnd { id: id.as_str().to_owned() };
+                self.ended_late.push(LedgerEntry::instant(source.at, Reason::LateMarker, lost));
+            }
             let wrong = format!("the state of its transaction was {state:?}");
-            case.fail(out, None, &did(), wrong);
+            case.fail(out, is_late.then_some(Reason::LateMarker), &did(), wrong);
         }
         if let Some(open) = latest.open.filter(|open| marker.producer_epoch < open.epoch) {
             case.fail(
@@ -163,6 +183,16 @@ impl Markers {
             );
         }
         *latest = Latest { open: None, marker: Some(*marker), marked_at: source.at, is_marker_lost: false };
+    }
+
+    /// Returns when the request for a marker was sent. Equal copies cannot be told apart, so the latest counts.
+    fn take_copy(&mut self, source: Source<'_>, marker: &TransactionMarker) -> Option<SimTime> {
+        let &TransactionMarker { partition, producer, producer_epoch, coordinator_epoch, commit, .. } = marker;
+        let request = MarkerRequest { to: source.node, partition, producer, producer_epoch, coordinator_epoch, commit };
+        let mut times = self.on_their_way.remove(&request)?;
+        let sent = times.pop();
+        self.on_their_way.extend((!times.is_empty()).then_some((request, times)));
+        sent
     }
 
     /// A new leader lacks the records from `lost` on, so it cannot know the coordinator epochs of their markers.

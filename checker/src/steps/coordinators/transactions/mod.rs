@@ -4,7 +4,9 @@ mod markers;
 mod sequences;
 pub(super) mod states;
 
+use crate::evidence::grant::MarkerRequest;
 use crate::evidence::history::SimTime;
+use crate::evidence::ledger::LedgerEntry;
 use crate::findings::{Findings, Source};
 use crate::lineage::coordinator_losses::CoordinatorLosses;
 use crate::steps::replication::replica_set::ReplicaSet;
@@ -75,6 +77,15 @@ impl Transactions {
         self.markers.transaction_changed(source, out, fact, ended, losses);
     }
 
+    pub(crate) fn marker_sent(&mut self, at: SimTime, request: MarkerRequest) {
+        self.markers.on_their_way.entry(request).or_default().push(at);
+    }
+
+    /// The transactions that a late copy of a marker has ended.
+    pub(crate) fn ended_late(&self) -> &[LedgerEntry] {
+        &self.markers.ended_late
+    }
+
     pub(crate) fn marker_written(
         &mut self,
         source: Source<'_>,
@@ -88,7 +99,7 @@ impl Transactions {
         }
     }
 
-    /// A group coordinator acknowledges its markers itself, when the high watermark of its log passes them.
+    /// A marker below the high watermark of its leader counts, also if no message acknowledges it.
     pub(crate) fn committed(
         &mut self,
         source: Source<'_>,

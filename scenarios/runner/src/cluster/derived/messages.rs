@@ -1,8 +1,8 @@
 //! What messages show: who follows whom, how far, and which high watermarks a leader has.
 
 use super::Deriver;
-use super::frames::Message;
 use super::replicas::{Key, Role};
+use crate::cluster::frames::Message;
 use crate::cluster::probes::Probe;
 use broker_types::observation::{Acknowledged, BecameFollower, IsrProposed};
 use broker_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicIdPartition, TopicName, Uuid};
@@ -28,6 +28,12 @@ const WRITING: &[ApiKey] = &[
     ApiKey::EndTxn,
 ];
 
+/// Whether facts are derived from the content of these requests.
+pub(in crate::cluster) fn is_evidence(api: ApiKey) -> bool {
+    use ApiKey::{AlterPartition, DeleteRecords, Fetch, Produce, ShareFetch, StreamsGroupHeartbeat, Vote};
+    matches!(api, Produce | Fetch | ShareFetch | StreamsGroupHeartbeat | DeleteRecords | Vote | AlterPartition)
+}
+
 fn is_from_replica(request: &FetchRequest) -> bool {
     request.replica_id.0.max(request.replica_state.replica_id.0) >= 0
 }
@@ -35,7 +41,7 @@ fn is_from_replica(request: &FetchRequest) -> bool {
 impl Deriver {
     pub(super) fn message_sent(&mut self, message: &Message) -> Option<()> {
         let (client, server) = (self.node_on(message.client), self.node_on(message.server)?);
-        let request = message.call.request.as_deref();
+        let request = message.call.request.as_deref().filter(|_| is_evidence(message.call.api));
         if message.response.is_none() {
             let client = client?;
             self.process(client)?;

@@ -19,6 +19,7 @@ use std::error::Error;
 const ZK_MIGRATION_STATE: i64 = 21;
 /// Kafka 4 empties the eligible leaders with it when `min.insync.replicas` changes.
 const CLEAR_ELR: i64 = 28;
+const MIN_ISR: &str = "min.insync.replicas";
 
 /// The topic in version 0 of a ClearElrRecord; empty for all topics. Its length plus one is a varint of one or two bytes.
 fn cleared_topic(value: &[u8]) -> Option<&str> {
@@ -83,6 +84,13 @@ impl Deriver {
                 }
 
                 let former = self.image.partition(partition)?;
+                if let Some((leader, raised)) = former.leader.zip(self.raised_minimums.get(&change.topic))
+                    && change.elr.iter().flatten().any(|one| former.isr.contains(one))
+                    && self.shared.metadata_end(leader) <= Some(*raised)
+                {
+                    self.note_sign(super::signs::SHRUNK_BY_OLD_MINIMUM, leader, partition);
+                }
+
                 let eligible = change.elr.as_ref().unwrap_or(&former.elr);
                 change
                     .replicas
@@ -90,6 +98,17 @@ impl Deriver {
                     .iter()
                     .find(|one| eligible.contains(one) && !former.replicas.contains(one))?;
                 self.note_sign(super::signs::RETURNED_AS_ELIGIBLE, node, partition);
+            }
+            MetadataRecord::Config(change) if &*change.key == MIN_ISR => {
+                for topic in self.image.topics().values() {
+                    let resources = [ConfigResource::topic(&topic.name), ConfigResource::all_brokers()];
+                    let old = |of: &ConfigResource| self.image.config(of)?.get(MIN_ISR)?.trim().parse::<u32>().ok();
+                    let new =
+                        |of| if of == &change.resource { change.value.as_ref()?.trim().parse().ok() } else { old(of) };
+                    if resources.iter().find_map(new).unwrap_or(1) > resources.iter().find_map(old).unwrap_or(1) {
+                        self.raised_minimums.insert(topic.id, self.replayed);
+                    }
+                }
             }
             MetadataRecord::RemoveTopic(removed) => {
                 let name = &self.image.topic(removed.topic)?.name;

@@ -5,7 +5,6 @@
 
 mod coordinator_log;
 mod coordinators;
-mod frames;
 mod guesses;
 mod log_files;
 mod messages;
@@ -17,18 +16,19 @@ pub mod signs;
 mod supported;
 mod unseen;
 
-pub(super) use frames::Streams;
+pub(super) use messages::is_evidence;
 pub(super) use probed::ProbedNode;
 pub use signs::Signs;
 pub use supported::{is_judged, refusals, unseen_event};
 pub(crate) use unseen::{UNSEEN_RULES, is_seen};
 
+use super::frames::Message;
+use super::grants::Grants;
 use super::probes::Probe;
 use super::{Cluster, Shared, WorldObserver};
 use broker_core::metadata::MetadataImage;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
-use frames::Message;
 use log_files::Log;
 use replicas::Replica;
 use sim::{ConnectionId, HostId, Incarnation, World};
@@ -57,6 +57,14 @@ impl Inbox {
         let (notes, reader) = &mut *self.lock();
         notes.push(note);
         reader.take().into_iter().for_each(Waker::wake);
+    }
+
+    pub(super) fn message_sent(&self, message: Message) {
+        self.post(Note::Message(message));
+    }
+
+    pub(super) fn connection_closed(&self, connection: ConnectionId) {
+        self.post(Note::Closed(connection));
     }
 
     pub(super) fn probe_reported(&self, node: NodeId, line: String) {
@@ -101,6 +109,8 @@ struct Deriver {
     replayed: Offset,
     /// The names of deleted topics that had their own retention.
     had_retention: LeanSet<broker_types::TopicName>,
+    /// Where the metadata log last raised the `min.insync.replicas` of each topic.
+    raised_minimums: LeanMap<broker_types::TopicId, Offset>,
     quorum_leaders: LeanSet<(LeaderEpoch, NodeId)>,
     /// The highest high watermark that each partition has shown.
     committed: BTreeMap<TopicIdPartition, Offset>,
@@ -134,6 +144,7 @@ pub(crate) fn watch(
         image: MetadataImage::new(),
         replayed: Offset::ZERO,
         had_retention: LeanSet::new(),
+        raised_minimums: LeanMap::new(),
         quorum_leaders: LeanSet::new(),
         committed: BTreeMap::new(),
         epochs: LeanMap::new(),
@@ -141,12 +152,16 @@ pub(crate) fn watch(
         sent_watermarks: LeanMap::new(),
         coordinators: coordinators::Coordinators::default(),
     };
+    let grants = Grants::of(cluster);
     async move {
         loop {
             for note in inbox.take().await {
                 match note {
                     Note::Path(node, path) => _ = deriver.path_changed(node, &path),
-                    Note::Message(message) => _ = deriver.message_sent(&message),
+                    Note::Message(message) => {
+                        deriver.message_sent(&message);
+                        grants.check(&message);
+                    }
                     Note::Probe(node, line) => deriver.probe_reported(node, &line),
                     Note::Closed(connection) => drop(deriver.sent_watermarks.remove(&connection)),
                 }

@@ -22,3 +22,5 @@ pub const ANSWERED_BEFORE_COMMIT: &str =
 pub const RETURNED_AS_ELIGIBLE: &str = "a reassignment added a broker that was still listed as an eligible leader";
 pub const STARTED_AFTER_NAMESAKE: &str =
     "a broker started after a topic with its own retention was replaced by one of the same name";
+pub const SHRUNK_BY_OLD_MINIMUM: &str =
+    "a replica became eligible by a higher min.insync.replicas that its leader did not have yet";

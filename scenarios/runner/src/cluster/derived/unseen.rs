@@ -52,6 +52,8 @@ pub(crate) const UNSEEN_RULES: &[Rule] = &[
     // A high watermark shows only after it has moved. `ack-rule` still counts the copies of each acknowledged batch.
     Rule::WatermarkNeedsMinIsr,
     Rule::DeposedLeaderStops,
+    // Commits are derived from those answers.
+    Rule::BrokersAnswerAfterCommits,
     // A commit is derived when the last fetch is sent, before the leader has it.
     Rule::RemovedLeaderStopsAtOnce,
 ];

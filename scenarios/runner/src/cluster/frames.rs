@@ -1,10 +1,9 @@
 //! Puts the requests to nodes, and their responses, together from the bytes in the network.
 
-use super::{Inbox, Note};
 use broker_types::lean::LeanMap;
 use broker_wire::{ApiKey, Listener, Request, Response, decode_request, decode_response, next_frame};
 use bytes::{Buf, Bytes, BytesMut};
-use sim::{ConnectionId, HostId, Sent};
+use sim::{ConnectionId, HostId, Sent, SimTime};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -17,6 +16,7 @@ pub(super) struct Message {
     pub(super) client: HostId,
     pub(super) server: HostId,
     pub(super) call: Call,
+    pub(super) at: SimTime,
     /// Without its length.
     pub(super) response: Option<Bytes>,
 }
@@ -24,6 +24,7 @@ pub(super) struct Message {
 #[derive(Clone)]
 pub(super) struct Call {
     pub(super) api: ApiKey,
+    pub(super) sent: SimTime,
     version: i16,
     id: i32,
     /// Only of the APIs whose content is evidence. `None` for them if it cannot be decoded.
@@ -43,40 +44,34 @@ struct Stream {
     open: VecDeque<Call>,
 }
 
-pub(in crate::cluster) struct Streams {
-    inbox: Inbox,
+pub(super) struct Streams {
+    /// Whether the content of an API's requests is evidence.
+    is_read: fn(ApiKey) -> bool,
     all: LeanMap<ConnectionId, Stream>,
 }
 
-fn call(frame: Bytes) -> Option<Call> {
+fn call(frame: Bytes, sent: SimTime, is_read: fn(ApiKey) -> bool) -> Option<Call> {
     let mut header = frame.get(..8)?;
     let (api, version, id) = (ApiKey::from_code(header.get_i16())?, header.get_i16(), header.get_i32());
-    let listener = match api {
-        ApiKey::Produce
-        | ApiKey::Fetch
-        | ApiKey::ShareFetch
-        | ApiKey::StreamsGroupHeartbeat
-        | ApiKey::DeleteRecords => Some(Listener::Broker),
-        ApiKey::Vote | ApiKey::AlterPartition => Some(Listener::Controller),
-        _ => None,
-    };
-    let request = listener.and_then(|listener| Some(Arc::new(decode_request(listener, frame).ok()?.1)));
-    Some(Call { api, version, id, request })
+    let decode = |listener| Some(Arc::new(decode_request(listener, frame.clone()).ok()?.1));
+    let request = is_read(api).then(|| decode(Listener::Broker).or_else(|| decode(Listener::Controller))).flatten();
+    Some(Call { api, sent, version, id, request })
 }
 
 impl Streams {
-    pub(in crate::cluster) fn new(inbox: Inbox) -> Self {
-        Streams { inbox, all: LeanMap::new() }
+    pub(super) fn new(is_read: fn(ApiKey) -> bool) -> Self {
+        Streams { is_read, all: LeanMap::new() }
     }
 
-    pub(in crate::cluster) fn add(&mut self, sent: &Sent<'_>) {
+    /// Calls `found` with each message that these bytes complete.
+    pub(super) fn add(&mut self, sent: &Sent<'_>, found: &mut dyn FnMut(Message)) {
         let Stream { requests, responses, open } = self.all.entry(sent.connection).or_default();
         let (buffer, client, server) =
             if sent.by_initiator { (requests, sent.from, sent.to) } else { (responses, sent.to, sent.from) };
         sent.bytes.iter().for_each(|bytes| buffer.extend_from_slice(bytes));
         while let Ok(Some(frame)) = next_frame(buffer, MAX_FRAME) {
             let (call, response) = if sent.by_initiator {
-                let Some(call) = call(frame) else { continue };
+                let Some(call) = call(frame, sent.at, self.is_read) else { continue };
                 if !matches!(call.request.as_deref(), Some(Request::Produce(produce)) if produce.acks == 0) {
                     open.push_back(call.clone());
                 }
@@ -86,12 +81,11 @@ impl Streams {
                 let Some(call) = index.and_then(|index| open.drain(..=index).next_back()) else { continue };
                 (call, Some(frame))
             };
-            self.inbox.post(Note::Message(Message { connection: sent.connection, client, server, call, response }));
+            found(Message { connection: sent.connection, client, server, call, at: sent.at, response });
         }
     }
 
-    pub(in crate::cluster) fn close(&mut self, connection: ConnectionId) {
+    pub(super) fn close(&mut self, connection: ConnectionId) {
         self.all.remove(&connection);
-        self.inbox.post(Note::Closed(connection));
     }
 }
