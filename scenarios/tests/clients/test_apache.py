@@ -40,6 +40,7 @@ SHOWN = [
     ("replaced-reassignment-never-ends", "reassignments-end", "replaced-reassignment-never-ends"),
     ("assignment-during-shutdown", "no-node-failure", "old-session-outlasts-registration"),
     ("cleaner-has-two-checkpoints", "cleanup-progress", "cleaner-has-two-checkpoints"),
+    ("raised-minimum", "eligible-leaders", "raised-minimum-loses-records"),
     ("late-registration", "brokers-unfenced", "late-registration"),
     ("torn-transaction", "aborted-read", "KAFKA-20734"),
     ("coordinator-forgets-assignors", "fatal-error", "coordinator-forgets-assignors"),

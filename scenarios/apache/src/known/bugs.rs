@@ -3,8 +3,8 @@
 use reports::{NO_EXCEPTION, NO_NODE_FAILURE};
 use scenarios_runner::cluster::derived::signs::{
     ANSWERED_BEFORE_COMMIT, CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY, METADATA_WITH_HOLE, OPENED_WITH_HOLE,
-    REMOVED_BUT_ELIGIBLE, RETURNED_AS_ELIGIBLE, SHARE_FETCH_THROTTLED, SINGLE_VOTER_LOST_BATCH, STARTED_AFTER_NAMESAKE,
-    TASKS_NOT_REPEATED, UNEVEN_REPLICAS, WROTE_UNREGISTERED,
+    REMOVED_BUT_ELIGIBLE, RETURNED_AS_ELIGIBLE, SHARE_FETCH_THROTTLED, SHRUNK_BY_OLD_MINIMUM, SINGLE_VOTER_LOST_BATCH,
+    STARTED_AFTER_NAMESAKE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, WROTE_UNREGISTERED,
 };
 
 /// The parts of one line.
@@ -80,8 +80,10 @@ const OUTAGE: &[&str] = &[
     "high-watermark-at-log-end",
     "isr-full",
     "leader-everywhere",
+    "reassignments-end",
     "replicas-equal",
     "share-skipped",
+    "transactions-decided",
     "unresolved-op",
 ];
 
@@ -297,6 +299,15 @@ pub(super) const BUGS: &[Bug] = &[
         reach: Reach::Node,
     },
     Bug {
+        name: "raised-minimum-loses-records",
+        title: "a leader with late metadata commits by the old min.insync.replicas, and leaves an eligible leader behind",
+        fixed_in: &[],
+        checks: &["eligible-leaders"],
+        effects: None,
+        sign: Sign::Derived(SHRUNK_BY_OLD_MINIMUM),
+        reach: Reach::Partition,
+    },
+    Bug {
         name: "returning-replica-is-eligible",
         title: "a broker that a reassignment adds again is an eligible leader before it has any record",
         fixed_in: &[],
@@ -486,6 +497,15 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["linearizable-offset", "lost-offset"],
         effects: Some(&[]),
         sign: Sign::Derived(ANSWERED_BEFORE_COMMIT),
+        reach: Reach::Partition,
+    },
+    Bug {
+        name: "stale-join-hides-offsets",
+        title: "the JoinGroup of a removed member makes a coordinator forget an empty group, and return no offsets",
+        fixed_in: &[],
+        checks: &["offset-answers"],
+        effects: Some(&["canaries", "linearizable-offset", "lost-offset"]),
+        sign: Sign::Logged(&["Converted the empty consumer group to a classic group"]),
         reach: Reach::Partition,
     },
     Bug {

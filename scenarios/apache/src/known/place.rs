@@ -60,7 +60,8 @@ pub(super) fn place_of(layout: &Layout, violation: &Violation) -> Place {
     }
 }
 
-/// The subjects of a place, and the partitions that store them.
+/// The subjects of a place, and the partitions that store them or their open transactions.
 pub(super) fn with_homes<'a>(layout: &'a Layout, place: &'a Place) -> impl Iterator<Item = &'a String> {
-    place.subjects.iter().chain(place.subjects.iter().filter_map(|name| layout.homes.get(name)))
+    let open = place.subjects.iter().filter_map(|name| layout.open_transactions.get(name)).flatten();
+    place.subjects.iter().chain(place.subjects.iter().filter_map(|name| layout.homes.get(name))).chain(open)
 }

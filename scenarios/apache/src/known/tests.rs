@@ -12,6 +12,7 @@ fn names(version: &str, line: &str, violations: &[(&str, u64, &str)]) -> Vec<Opt
         nodes: [1, 2].map(|id| (format!("broker-{id}"), NodeId(id))).into(),
         partitions,
         homes: BTreeMap::new(),
+        open_transactions: BTreeMap::new(),
     };
 
     let violation = |(check, second, evidence): &(&str, u64, &str)| {
