@@ -176,7 +176,8 @@ pub(super) fn add_fault(
             *change = AlterConfig { topic: None, node, config };
         }
         let step = scenario.steps.get(before);
-        let undo = step.and_then(|step| opposite_after(scenario, step, dice).or_else(|| cancel_after(step, dice)));
+        let undo =
+            step.and_then(|step| opposite_after(scenario, step, dice).or_else(|| cancel_after(scenario, step, dice)));
         scenario.steps.extend(undo);
         // The draw was read without the settings, which a change of one can contradict.
         let changes_settings = matches!(word.name, "alter-config" | "create-topic" | "delete-topic");
@@ -202,9 +203,9 @@ fn opposite_after(scenario: &Scenario, step: &Step, dice: &mut Dice) -> Option<S
 }
 
 /// Cancels some moves. The logs of a draw are small, so a move is over within milliseconds.
-fn cancel_after(step: &Step, dice: &mut Dice) -> Option<Step> {
+fn cancel_after(scenario: &Scenario, step: &Step, dice: &mut Dice) -> Option<Step> {
     let (Action::Reassign(moved), Trigger::At(mut at)) = (&step.action, step.trigger.clone()) else { return None };
-    at.0 += std::time::Duration::from_millis(dice.spread(1, 60));
+    at.0 = scenario.run.duration.0.min(at.0 + std::time::Duration::from_millis(dice.spread(1, 60)));
     let action = Action::CancelReassignment(PartitionOnly { partition: moved.partition.clone() });
     dice.percent(40).then_some(Step { trigger: Trigger::At(at), action, required: false })
 }
