@@ -21,6 +21,7 @@ mod replays;
 mod schemas;
 mod serve;
 mod specs;
+mod storms;
 mod systems;
 mod user;
 #[path = "../../../broker/env/tests/watchdog/mod.rs"]

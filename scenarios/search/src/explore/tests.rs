@@ -137,6 +137,23 @@ fn a_swarm_passes_with_under_five_percent_of_inconclusive_runs() {
 }
 
 #[test]
+fn a_swarm_is_inconclusive_if_over_one_percent_of_its_runs_use_up_their_budget() {
+    let pass = Record { drawn: true, verdict: "pass".to_owned(), ..Record::default() };
+    let mut cut = Record { drawn: true, ..Record::from(&done(0, Verdict::Inconclusive, "cut", 1)) };
+    cut.not_judged.insert(checker::WORK_LIMIT.to_owned(), 1);
+
+    let mut summary = Summary::default();
+    summary.add(&cut);
+    (0..98).for_each(|_| summary.add(&pass));
+    assert_eq!(summary.exit_code(), 11);
+
+    summary.add(&pass);
+    assert_eq!(summary.exit_code(), 0);
+    let text = reports::campaign::text(&summary.report(&BTreeMap::new(), false));
+    assert!(text.contains("ran out in 1 of 100 runs"), "{text}");
+}
+
+#[test]
 fn the_first_runs_reach_every_family_of_the_catalog() {
     let catalog = scenarios_file::list_catalog();
     let family: LeanMap<_, _> = catalog.iter().map(|entry| (&entry.name, entry.path.rsplit('/').nth(1))).collect();

@@ -12,7 +12,9 @@ pub(super) fn draw(dice: &mut Dice, safety: Safety) -> Scenario {
     let names = &SHARED_TOPICS[..dice.of([1, 1, 1, 2, 2, 3])];
     let topics = names.iter().map(|name| topic(name, &cluster, dice, safety)).collect();
     let mut scenario = Scenario { cluster, topics, network: network(dice), disk: disk(dice), ..Scenario::default() };
-    let seconds = if dice.percent(12) { dice.between(200, 260) } else { dice.spread(8, 60) };
+    // Each node costs work even while it is idle, so only small clusters run for long.
+    let is_long = scenario.cluster.node_ids().count() <= 4 && dice.percent(20);
+    let seconds = if is_long { dice.between(200, 260) } else { dice.spread(8, 60) };
     scenario.run.duration = SimDuration::from_secs(seconds);
     scenario.run.budget = dice.of([Budget::Recoverable, Budget::None, Budget::None]);
     scenario

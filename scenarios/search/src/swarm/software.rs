@@ -19,6 +19,10 @@ const SMALL_CHANCE: u64 = 90;
 const SMALL_REQUESTS: u128 = 700;
 /// After this many, a draw need not be small.
 const SMALL_DRAWS: u64 = 3000;
+/// The budget of a draw on Apache Kafka, each of whose threads adds to the work.
+const APACHE_WORK: u64 = 10 * super::MAX_WORK;
+/// The budget with a team's settings, whose timers can make the end of a run much longer.
+const KEPT_WORK: u64 = 5 * super::MAX_WORK;
 
 /// Few nodes, but enough to replicate, for a short time.
 fn is_small(scenario: &Scenario) -> bool {
@@ -45,6 +49,11 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
     if software.apache.is_some() && storm::is_storm(&draw) {
         storm::add_apache_timers(&mut draw);
     }
+    if software.apache.is_some() {
+        draw.run.max_work = Some(APACHE_WORK);
+    } else if !kept.is_empty() {
+        draw.run.max_work = Some(KEPT_WORK);
+    }
     kept::apply(&mut draw, kept);
     if software.has_upgrade() {
         let safety = Safety::of(&draw).unwrap_or(Safety::None);
@@ -57,7 +66,8 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
     if !is_judged || !kept::fits(&draw, kept) || !scenarios_spec::refusals(software, &draw).is_empty() {
         return None;
     }
-    if software.has_agent() {
+    // A delay of a thread would outlast the timeouts of a storm.
+    if software.has_agent() && !storm::is_storm(&draw) {
         super::threads::add(&mut draw, &mut Dice::new(seed, "threads"));
     }
     Some(draw)

@@ -22,6 +22,10 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, is_c
     config.insert("remote.log.storage.system.enable".to_owned(), "true".into());
     config.insert("follower.fetch.last.tiered.offset.enable".to_owned(), dice.of(["true", "false"]).into());
     set(config, "remote.log.manager.task.interval.ms", dice.spread(run / 80, run / 15));
+    // The end of a run waits for several of these checks.
+    if !config.contains_key("log.retention.check.interval.ms") {
+        set(config, "log.retention.check.interval.ms", run / 10);
+    }
     for (key, least, most) in [
         ("remote.fetch.max.wait.ms", 10, 1000),
         ("remote.list.offsets.request.timeout.ms", 5000, 30_000),

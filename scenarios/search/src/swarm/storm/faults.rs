@@ -208,6 +208,9 @@ impl Storm {
             6 if self.kind == Kind::Transactions && self.safety.allows_losses() => {
                 format!("set-transaction-version = {{ level = {} }}", self.dice.of([1, 2]))
             }
+            _ if !self.changes_minimum => {
+                format!("alter-config = {{ topic = '{TOPIC}', config = {{ 'segment.ms' = {} }} }}", self.time(100, 900))
+            }
             7 => format!("alter-config = {{ {minimum} }}"),
             _ => format!("alter-config = {{ topic = '{TOPIC}', {minimum} }}"),
         };

@@ -74,6 +74,8 @@ struct Storm {
     safety: Safety,
     /// How long each sender waits for a response.
     unit_ms: u64,
+    /// Whether operators change `min.insync.replicas`. A high one stops all writes, which hides other bugs.
+    changes_minimum: bool,
     dice: Dice,
     scenario: Scenario,
 }
@@ -96,8 +98,9 @@ pub(super) fn draw(seed: u64) -> Scenario {
     let safety = dice.of([Safety::KeptPages, Safety::KeptPages, Safety::Flushed, Safety::Flushed, Safety::None]);
     // A fetch of metadata waits for up to 500 ms, which no setting changes.
     let unit_ms = dice.of([800, 1000, 1000, 1500]);
+    let changes_minimum = dice.percent(if kind == Replication { 60 } else { 20 });
 
-    let mut storm = Storm { kind, safety, unit_ms, dice, scenario: Scenario::default() };
+    let mut storm = Storm { kind, safety, unit_ms, changes_minimum, dice, scenario: Scenario::default() };
     storm.scenario.name = super::NAME.to_owned();
     storm.scenario.tags = [kind.tag(), safety.tag(), TAG].map(str::to_owned).into();
     storm.scenario.run.seed = Some(seed);
