@@ -1,6 +1,7 @@
 //! `cargo xtask mutants`: how many mechanical mutations of the broker the swarm finds. docs/MUTANTS.md has the method.
 
 mod campaign;
+mod list;
 mod scratch;
 mod sites;
 #[cfg(test)]
@@ -11,6 +12,7 @@ use crate::run::{command, target_dir};
 use anyhow::{Context, Result, ensure};
 use campaign::{Campaign, Run, Search};
 use clap::{Args, value_parser};
+use list::List;
 use sites::Mutation;
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -53,6 +55,9 @@ pub(crate) struct MutantsArgs {
     /// Also tries these mutations, by the ids of an earlier result. They do not count for the rate
     #[arg(long, value_name = "ID", value_delimiter = ',')]
     also: Vec<String>,
+    /// A table with the label of each mutation, which also gets the results. If it does not exist, it is written, and nothing runs
+    #[arg(long, value_name = "FILE")]
+    list: Option<PathBuf>,
     /// The number of parallel runs. Default: the number of cores
     #[arg(long)]
     jobs: Option<NonZero<usize>>,
@@ -88,22 +93,25 @@ impl Runner {
         })
     }
 
-    /// Returns whether the mutation was found, and a description.
-    fn hunt(&self, number: usize, campaign: &Campaign) -> Result<(bool, String)> {
+    /// Returns the source of the run that has found the mutation, and a description.
+    fn hunt(&self, number: usize, campaign: &Campaign) -> Result<(Option<&'static str>, String)> {
         let (reaching, mut changed) = (campaign.runs_that("reached", number), 0);
         for (tries, run) in (1..).zip(&reaching) {
             match self.effect(Some(number), run)? {
                 Effect::Fails(how) => {
-                    return Ok((true, format!("found by run {tries} of the {} that reach it: {how}", reaching.len())));
+                    return Ok((
+                        Some(run.source),
+                        format!("found by run {tries} of the {} that reach it: {how}", reaching.len()),
+                    ));
                 }
                 Effect::Changes => changed += 1,
                 Effect::None => {}
             }
         }
         Ok(match (reaching.len(), campaign.runs_that("executed", number).len()) {
-            (0, 0) => (false, "missed: never executed".to_owned()),
-            (0, _) => (false, "missed: never another result".to_owned()),
-            (runs, _) => (false, format!("missed: reached in {runs} runs, of which {changed} had another fingerprint")),
+            (0, 0) => (None, "missed: never executed".to_owned()),
+            (0, _) => (None, "missed: never another result".to_owned()),
+            (runs, _) => (None, format!("missed: reached in {runs} runs, of which {changed} had another fingerprint")),
         })
     }
 }
@@ -148,7 +156,13 @@ pub(crate) fn mutants(root: &Path, args: &MutantsArgs) -> Result<()> {
     let runner = Runner(sources.build(&folder, &mut drawn)?);
 
     let scenario = folder.join("source/xtask/src/mutants/plain.toml").display().to_string();
-    let plain = Run { scenario, seed: "1".to_owned(), took: Duration::from_secs(1), fingerprint: String::new() };
+    let plain = Run {
+        scenario,
+        seed: "1".to_owned(),
+        took: Duration::from_secs(1),
+        fingerprint: String::new(),
+        source: "plain",
+    };
     ensure!(runner.effect(None, &plain)? == Effect::None, "the plain run does not pass without a mutation");
     let (mut chosen, mut obvious) = (Vec::new(), 0);
     for number in drawn.range(..CANDIDATES).map(|(number, _)| *number) {
@@ -158,6 +172,11 @@ pub(crate) fn mutants(root: &Path, args: &MutantsArgs) -> Result<()> {
     }
     if let Some(id) = args.only.iter().find(|id| chosen.iter().all(|number| drawn[number].id() != **id)) {
         anyhow::bail!("this round has no mutation `{id}`");
+    }
+    let list =
+        args.list.as_deref().map(|path| List::open(path, chosen.iter().map(|number| &drawn[number]))).transpose()?;
+    if let Some(list) = &list {
+        chosen.sort_by_key(|number| list.rank(&drawn[number].id()));
     }
     chosen.retain(|number| args.only.is_empty() || args.only.contains(&drawn[number].id()));
     let count = chosen.len();
@@ -170,16 +189,23 @@ pub(crate) fn mutants(root: &Path, args: &MutantsArgs) -> Result<()> {
     eprintln!("==> a campaign of {} CPU-seconds without a mutation", cpu.as_secs());
     let search = Search { number: args.round, cpu, jobs, is_blind: args.blind, corpus: args.corpus.as_deref() };
     let campaign = Campaign::run(&runner.0, &folder.join("campaign"), &search)?;
+    for (source, time) in campaign.times() {
+        println!("    {source}: {} s", time.as_secs());
+    }
 
     let results = in_parallel(jobs, &chosen, |number| {
-        let ((is_found, result), mutation) = (runner.hunt(*number, &campaign)?, &drawn[number]);
+        let ((source, result), mutation) = (runner.hunt(*number, &campaign)?, &drawn[number]);
         let Mutation { file, line, description, .. } = mutation;
         println!("{} MUTANT={number} {file}:{line} {description}\n    {result}", mutation.id());
-        Ok(is_found && *number < CANDIDATES)
+        if let Some(list) = &list {
+            list.record(&mutation.id(), source, &result)?;
+        }
+        Ok(source.is_some() && *number < CANDIDATES)
     })?;
     let found = results.into_iter().filter(|is_found| *is_found).count();
     println!(
         "The swarm found {found} of {count} mutations. {obvious} others failed the plain run, and were drawn again."
     );
+    list.iter().flat_map(List::rates).for_each(|line| println!("    {line}"));
     Ok(())
 }

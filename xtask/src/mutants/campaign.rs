@@ -1,9 +1,9 @@
 //! The campaign without a mutation. A mutation repeats only those of its runs that reach it, because the others would be the same.
 
-use crate::run::command;
+use crate::run::{command, output_of};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -15,10 +15,12 @@ pub(super) struct Run {
     pub seed: String,
     pub took: Duration,
     pub fingerprint: String,
+    /// The part of the search that it comes from.
+    pub source: &'static str,
 }
 
 pub(super) struct Campaign {
-    /// The cheapest first, because any of them may find a mutation.
+    /// In the order of the campaign, so that each source has its fair chance to find a mutation first.
     runs: Vec<Run>,
     /// The lines that the switch has written.
     log: BTreeSet<String>,
@@ -69,10 +71,18 @@ impl Campaign {
 
         let mut runs = Vec::new();
         for line in fs::read_to_string(folder.join("shard-0-of-1.jsonl"))?.lines() {
-            runs.extend(passed(&serde_json::from_str::<Value>(line)?["run"], folder)?);
+            runs.extend(passed(trial, &serde_json::from_str::<Value>(line)?["run"], folder)?);
         }
-        runs.sort_by_key(|run| run.took);
         Ok(Campaign { runs, log: fs::read_to_string(log).unwrap_or_default().lines().map(str::to_owned).collect() })
+    }
+
+    /// The time of each source.
+    pub(super) fn times(&self) -> BTreeMap<&'static str, Duration> {
+        let mut times = BTreeMap::new();
+        for run in &self.runs {
+            *times.entry(run.source).or_default() += run.took;
+        }
+        times
     }
 
     /// `word` is `executed` or `reached`.
@@ -81,7 +91,7 @@ impl Campaign {
     }
 }
 
-fn passed(record: &Value, folder: &Path) -> Result<Option<Run>> {
+fn passed(trial: &Path, record: &Value, folder: &Path) -> Result<Option<Run>> {
     let text = |key: &str| record[key].as_str().unwrap_or_default().to_owned();
     if record["verdict"] != "pass" {
         if !record.is_null() && record["verdict"] != "inconclusive" {
@@ -96,5 +106,27 @@ fn passed(record: &Value, folder: &Path) -> Result<Option<Run>> {
         fs::write(&scenario, variant)?;
     }
     let took = Duration::from_micros(record["took_us"].as_u64().unwrap_or(0));
-    Ok(Some(Run { scenario, seed: text("seed"), took, fingerprint: text("fingerprint") }))
+    Ok(Some(Run {
+        scenario,
+        seed: text("seed"),
+        took,
+        fingerprint: text("fingerprint"),
+        source: source_of(trial, record)?,
+    }))
+}
+
+fn source_of(trial: &Path, record: &Value) -> Result<&'static str> {
+    match record["scenario"].as_str() {
+        Some("swarm") => {}
+        // One run in six takes a starting point.
+        Some("variant") if record["k"].as_u64().is_some_and(|k| k % 6 == 1) => return Ok("corner"),
+        Some("variant") => return Ok("variant"),
+        _ => return Ok("catalog"),
+    }
+
+    let mut show = command(trial);
+    show.args(["scenario", "show", "swarm", "--seed"]).args(record["seed"].as_str());
+    let draw: toml::Table = output_of(show)?.parse()?;
+    let tags = draw.get("tags").and_then(toml::Value::as_array).context("a draw has no tags")?;
+    Ok(["storm", "mixed"].into_iter().find(|tag| tags.contains(&(*tag).into())).unwrap_or("theme"))
 }

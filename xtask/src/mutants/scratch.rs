@@ -63,12 +63,11 @@ impl Sources {
         let (source, target) = (folder.join("source"), folder.join("build"));
         loop {
             self.write(&source, drawn)?;
-            let mut build =
-                cargo(&source, &["build", "--release", "-p", "scenarios", "--bin", "trial", "--example", "one_run"]);
+            let mut build = cargo(&source, &["build", "-p", "scenarios", "--bin", "trial", "--example", "one_run"]);
             build.args(["--message-format", "json", "--target-dir"]).arg(&target);
             let (code, output) = code_and_output_of(build)?;
             if code == 0 {
-                return Ok(target.join("release/trial"));
+                return Ok(target.join("debug/trial"));
             }
             let (before, mut errors) = (drawn.len(), String::new());
             let lines = output.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
