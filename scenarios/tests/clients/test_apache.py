@@ -41,6 +41,7 @@ SHOWN = [
     ("assignment-during-shutdown", "no-node-failure", "old-session-outlasts-registration"),
     ("cleaner-has-two-checkpoints", "cleanup-progress", "cleaner-has-two-checkpoints"),
     ("raised-minimum", "eligible-leaders", "raised-minimum-loses-records"),
+    ("truncated-voter-skips-voter-changes", "voter-changes", "truncated-voter-skips-voter-changes"),
     ("late-registration", "brokers-unfenced", "late-registration"),
     ("torn-transaction", "aborted-read", "KAFKA-20734"),
     ("coordinator-forgets-assignors", "fatal-error", "coordinator-forgets-assignors"),

@@ -4,7 +4,7 @@ use reports::{NO_EXCEPTION, NO_NODE_FAILURE};
 use scenarios_runner::cluster::derived::signs::{
     ANSWERED_BEFORE_COMMIT, CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY, METADATA_WITH_HOLE, OPENED_WITH_HOLE,
     REMOVED_BUT_ELIGIBLE, RETURNED_AS_ELIGIBLE, SHARE_FETCH_THROTTLED, SHRUNK_BY_OLD_MINIMUM, SINGLE_VOTER_LOST_BATCH,
-    STARTED_AFTER_NAMESAKE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, WROTE_UNREGISTERED,
+    STARTED_AFTER_NAMESAKE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, VOTERS_AT_TRUNCATED_OFFSET, WROTE_UNREGISTERED,
 };
 
 /// The parts of one line.
@@ -560,6 +560,15 @@ pub(super) const BUGS: &[Bug] = &[
         checks: OF_NODES,
         effects: Some(&[]),
         sign: Sign::Evidence(&["Unexpected acknowledgement from non-voter"]),
+        reach: Reach::Node,
+    },
+    Bug {
+        name: "truncated-voter-skips-voter-changes",
+        title: "after a truncation, a controller skips changes of the voters, and counts majorities of the old ones",
+        fixed_in: &[],
+        checks: &["linearizable-voters", "quorum-high-watermark", "quorum-roles", "voter-changes"],
+        effects: Some(&[]),
+        sign: Sign::Derived(VOTERS_AT_TRUNCATED_OFFSET),
         reach: Reach::Node,
     },
     // Only the programs in docs/findings can see these three.

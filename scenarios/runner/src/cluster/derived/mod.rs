@@ -88,6 +88,8 @@ struct Process {
     unopened: LeanMap<String, (Log, u64)>,
     /// The newest quorum epoch in its messages.
     quorum_epoch: Option<LeaderEpoch>,
+    /// The highest end from which it has truncated its metadata log.
+    truncated_metadata: Option<broker_types::Offset>,
     /// Before that, Apache Kafka takes the roles of its former process, but accepts no connection.
     is_registered: bool,
     /// By the name of their folder.
@@ -200,6 +202,7 @@ impl Deriver {
                     incarnation,
                     unopened,
                     quorum_epoch: None,
+                    truncated_metadata: None,
                     is_registered: false,
                     probed: LeanMap::new(),
                     failed_directories: LeanSet::new(),

@@ -61,15 +61,23 @@ impl Deriver {
         Some(())
     }
 
-    pub(super) fn voters_appended(&mut self, leader: NodeId, batch: &RecordBatch) -> Option<()> {
+    pub(super) fn voters_appended(&mut self, node: NodeId, leads: bool, batch: &RecordBatch) -> Option<()> {
         let summary = batch.summary();
         for (index, record) in (0..).zip(batch.records(batch.size()).ok()?.flatten()) {
             let Ok(ControlRecord::Voters(set)) = ControlRecord::decode(&record.key?, &record.value?) else { continue };
             let mut voters: Vec<_> = set.voters.iter().map(|voter| (voter.id, voter.directory)).collect();
             voters.lean_sort();
             let (offset, epoch) = (summary.base_offset + index, summary.leader_epoch?);
-            let fact = QuorumVoters { offset, epoch, voters: voters.into() };
-            self.report(leader, fact);
+            if leads {
+                self.report(node, QuorumVoters { offset, epoch, voters: voters.into() });
+            }
+            if self.process(node).is_some_and(|process| Some(offset) < process.truncated_metadata) {
+                self.note_sign(
+                    super::signs::VOTERS_AT_TRUNCATED_OFFSET,
+                    node,
+                    broker_types::TopicIdPartition::METADATA,
+                );
+            }
         }
         Some(())
     }

@@ -347,6 +347,11 @@ impl Deriver {
         if to < from {
             self.report(key.0, Truncated { partition, from, to });
         }
+        if partition == TopicIdPartition::METADATA
+            && let Some(process) = self.process(key.0)
+        {
+            process.truncated_metadata = process.truncated_metadata.max(Some(from));
+        }
         self.replica(key).high_watermark = high_watermark.min(to);
         if let (Role::Follower(leader_epoch), true) = (role, to < high_watermark) {
             let role = ReplicaRole::Follower;
@@ -389,8 +394,8 @@ impl Deriver {
             is_control: summary.is_control,
             role: if leads { ReplicaRole::Leader } else { ReplicaRole::Follower },
         };
-        if leads && summary.is_control && partition == TopicIdPartition::METADATA {
-            self.voters_appended(key.0, batch);
+        if summary.is_control && partition == TopicIdPartition::METADATA {
+            self.voters_appended(key.0, leads, batch);
         }
         if leads {
             self.coordinator_wrote(key, batch);

@@ -24,3 +24,5 @@ pub const STARTED_AFTER_NAMESAKE: &str =
     "a broker started after a topic with its own retention was replaced by one of the same name";
 pub const SHRUNK_BY_OLD_MINIMUM: &str =
     "a replica became eligible by a higher min.insync.replicas that its leader did not have yet";
+pub const VOTERS_AT_TRUNCATED_OFFSET: &str =
+    "a process appended a change of the voters at an offset that it had truncated";
