@@ -2,9 +2,10 @@
 
 use reports::{NO_EXCEPTION, NO_NODE_FAILURE};
 use scenarios_runner::cluster::derived::signs::{
-    ANSWERED_BEFORE_COMMIT, CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY, METADATA_WITH_HOLE, OPENED_WITH_HOLE,
-    REMOVED_BUT_ELIGIBLE, RETURNED_AS_ELIGIBLE, SHARE_FETCH_THROTTLED, SHRUNK_BY_OLD_MINIMUM, SINGLE_VOTER_LOST_BATCH,
-    STARTED_AFTER_NAMESAKE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, VOTERS_AT_TRUNCATED_OFFSET, WROTE_UNREGISTERED,
+    ANSWERED_BEFORE_COMMIT, CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY, LEADS_AFTER_REMOVAL, METADATA_WITH_HOLE,
+    OPENED_WITH_HOLE, REMOVED_BUT_ELIGIBLE, RETURNED_AS_ELIGIBLE, SHARE_FETCH_THROTTLED, SHRUNK_BY_OLD_MINIMUM,
+    SINGLE_VOTER_LOST_BATCH, STARTED_AFTER_NAMESAKE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, VOTERS_AT_TRUNCATED_OFFSET,
+    WROTE_UNREGISTERED,
 };
 
 /// The parts of one line.
@@ -45,6 +46,8 @@ pub(super) enum Reach {
     Node,
     /// In any transaction, and in what waits for one at the end of the run.
     Transactions,
+    /// On any node, because all depend on the active controller.
+    Cluster,
 }
 
 pub(super) struct Bug {
@@ -570,6 +573,15 @@ pub(super) const BUGS: &[Bug] = &[
         effects: Some(&[]),
         sign: Sign::Derived(VOTERS_AT_TRUNCATED_OFFSET),
         reach: Reach::Node,
+    },
+    Bug {
+        name: "removed-leader-never-resigns",
+        title: "the active controller stays active after its own removal if that request has timed out, and brokers cannot find it",
+        fixed_in: &[],
+        checks: &["brokers-unfenced", "deposed-leader"],
+        effects: Some(OUTAGE),
+        sign: Sign::Derived(LEADS_AFTER_REMOVAL),
+        reach: Reach::Cluster,
     },
     // Only the programs in docs/findings can see these three.
     Bug {

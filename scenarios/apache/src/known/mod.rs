@@ -113,6 +113,7 @@ impl Run<'_> {
         let follows_from_loss = bug.effects.is_none() && !is_own && sign.subjects.iter().any(rests_on);
         match bug.reach {
             Reach::Transactions => check != "client-progress" || shows(violation, &["transactional id"]),
+            Reach::Cluster => true,
             Reach::Node if is_own => is_on_node,
             Reach::Node => is_on_node || place::with_homes(self.layout, place).any(has_replica_there),
             // The voter that has lost its log elects another one.

@@ -90,6 +90,8 @@ struct Process {
     quorum_epoch: Option<LeaderEpoch>,
     /// The highest end from which it has truncated its metadata log.
     truncated_metadata: Option<broker_types::Offset>,
+    /// When it wrote its own removal, if that is the last change of the voters in its log.
+    removed_itself: Option<sim::SimTime>,
     /// Before that, Apache Kafka takes the roles of its former process, but accepts no connection.
     is_registered: bool,
     /// By the name of their folder.
@@ -203,6 +205,7 @@ impl Deriver {
                     unopened,
                     quorum_epoch: None,
                     truncated_metadata: None,
+                    removed_itself: None,
                     is_registered: false,
                     probed: LeanMap::new(),
                     failed_directories: LeanSet::new(),

@@ -68,6 +68,11 @@ impl Deriver {
             let mut voters: Vec<_> = set.voters.iter().map(|voter| (voter.id, voter.directory)).collect();
             voters.lean_sort();
             let (offset, epoch) = (summary.base_offset + index, summary.leader_epoch?);
+            let removed_itself = (leads && voters.iter().all(|(id, _)| *id != node)).then(|| self.world.now());
+            if let Some(process) = self.process(node) {
+                process.removed_itself = removed_itself;
+            }
+
             if leads {
                 self.report(node, QuorumVoters { offset, epoch, voters: voters.into() });
             }
@@ -80,6 +85,14 @@ impl Deriver {
             }
         }
         Some(())
+    }
+
+    /// The leader of the quorum has appended a batch.
+    pub(super) fn note_removed_leader(&mut self, leader: NodeId) {
+        let removed = self.process(leader).and_then(|process| process.removed_itself);
+        if removed.is_some_and(|at| self.world.now().since(at).as_secs() >= 5) {
+            self.note_sign(super::signs::LEADS_AFTER_REMOVAL, leader, broker_types::TopicIdPartition::METADATA);
+        }
     }
 
     /// A message may have waited for its connection, so only the first one of a process can show that its epoch went back.

@@ -397,6 +397,9 @@ impl Deriver {
         if summary.is_control && partition == TopicIdPartition::METADATA {
             self.voters_appended(key.0, leads, batch);
         }
+        if leads && partition == TopicIdPartition::METADATA {
+            self.note_removed_leader(key.0);
+        }
         if leads {
             self.coordinator_wrote(key, batch);
         }

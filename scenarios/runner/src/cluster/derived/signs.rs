@@ -26,3 +26,5 @@ pub const SHRUNK_BY_OLD_MINIMUM: &str =
     "a replica became eligible by a higher min.insync.replicas that its leader did not have yet";
 pub const VOTERS_AT_TRUNCATED_OFFSET: &str =
     "a process appended a change of the voters at an offset that it had truncated";
+pub const LEADS_AFTER_REMOVAL: &str =
+    "a controller still led the quorum five seconds after it had written its own removal";
