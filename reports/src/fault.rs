@@ -57,15 +57,11 @@ pub(crate) fn is_cut(fault: &FaultLine) -> bool {
     matches!(fault.kind.as_str(), "partition" | "isolate")
 }
 
-/// The names of the nodes that it hit, or of the client with which its target begins.
+/// The names of the nodes that it hit, or that of its client.
 pub(crate) fn hosts(fault: &FaultLine, timeline: &Timeline) -> Vec<String> {
-    match fault.target.split_once(" of ") {
-        _ if fault.target == "the command" => vec!["application".to_owned()],
-        _ if fault.kind.ends_with("-command") || fault.target.starts_with("instance-") && fault.kind != "partition" => {
-            vec![fault.target.clone()]
-        }
-        Some((client, _)) if fault.nodes.is_empty() => vec![client.to_owned()],
-        _ => fault.nodes.iter().map(|node| timeline.node_name(*node)).collect(),
+    match &fault.hit.client {
+        Some(client) => vec![client.host().to_owned()],
+        None => fault.nodes.iter().map(|node| timeline.node_name(*node)).collect(),
     }
 }
 
@@ -87,18 +83,24 @@ pub(crate) fn ending(fault: &FaultLine, timeline: &Timeline) -> Option<String> {
 /// The fault as a sentence without a period: `broker-1 crashes`.
 #[must_use]
 pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
+    let phrase = without_point(fault, timeline);
+    match &fault.hit.point {
+        // These phrases quote the whole target.
+        _ if matches!(fault.kind.as_str(), "damage-file" | "reconfigure" | "limit-files") => phrase,
+        Some(point) => format!("{phrase} {point}"),
+        None => phrase,
+    }
+}
+
+fn without_point(fault: &FaultLine, timeline: &Timeline) -> String {
     let nodes: Vec<String> = fault.nodes.iter().map(|node| timeline.node_name(*node)).collect();
     // The target of some faults is a client, a link or a request.
     let who = if nodes.is_empty() { fault.target.clone() } else { list(&nodes) };
-    let anywhere = fault.target.split_once(" at all = ").map(|(api, _)| format!("{api} at any node"));
+    let anywhere = fault.hit.messages.as_ref().filter(|messages| messages.servers.is_none());
+    let anywhere = anywhere.map(|messages| format!("{} at any node", messages.api));
     let (target, one) = (anywhere.as_ref().unwrap_or(&fault.target), nodes.len() <= 1);
     let verb = |singular: &str, plural: &str| format!("{who} {}", if one { singular } else { plural });
     match fault.kind.as_str() {
-        _ if let Some((rest, point)) = target.strip_suffix(']').and_then(|text| text.split_once(" ["))
-            && point.contains(" /") =>
-        {
-            format!("{} {point}", phrase(&FaultLine { target: rest.to_owned(), ..fault.clone() }, timeline))
-        }
         _ if let Some(ms) = fault.clock_ms => {
             let direction = if ms < 0 { "back" } else { "ahead" };
             format!("the clock of {who} jumps {direction} by {}", long_time(Duration::from_millis(ms.unsigned_abs())))
@@ -106,15 +108,15 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "clock-drift" => format!("the clock of {who} drifts"),
         "clock-freeze" => format!("the clock of {who} stands still"),
         "kill-command" => verb("is killed", "are killed"),
-        "hold-requests" => format!("requests are held: {target}"),
-        "refuse-requests" => format!("requests are refused: {target}"),
+        "hold-requests" => format!("requests are held: {}", fault.target),
+        "refuse-requests" => format!("requests are refused: {}", fault.target),
         "cut-connection" => format!("a message from {target} is lost, and its connection breaks"),
         "delay-message" => format!("a message from {target} is late"),
         "rebalance" => format!("{target} joins the group"),
         "skip-time" => format!("the cluster skips {target}"),
         "crash" | "crash-client" | "crash-producer" => verb("crashes", "crash"),
         "power-loss" | "power-off-command" => verb("loses power", "lose power"),
-        "wipe" if target.contains("(directory ") => verb("loses one of its disks", "lose one of their disks"),
+        "wipe" if fault.hit.directory.is_some() => verb("loses one of its disks", "lose one of their disks"),
         "wipe" => verb("loses its disk", "lose their disks"),
         "shutdown" => verb("shuts down", "shut down"),
         "restart" | "restart-command" | "restart-consumer" | "restart-producer" => verb("restarts", "restart"),

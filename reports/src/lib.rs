@@ -20,6 +20,7 @@ mod fault;
 pub mod glossary;
 mod groups;
 pub mod guests;
+pub mod hit;
 mod html;
 mod json;
 pub mod kafka;

@@ -99,7 +99,7 @@ fn stops(timeline: &Timeline) -> Vec<(&str, Range<u64>, bool)> {
     const KINDS: [&str; 6] =
         ["pause-producer", "pause-client", "pause-command", "kill-command", "power-off-command", "restart-command"];
     let all = timeline.faults.iter().filter(|fault| KINDS.contains(&fault.kind.as_str())).map(|fault| {
-        let client = fault.target.split(' ').next().unwrap_or_default();
+        let client = fault.hit.client.as_ref().map_or("", crate::hit::Client::host);
         (
             client,
             fault.from.as_nanos() as u64..fault.to.map_or(u64::MAX, |to| to.as_nanos() as u64),

@@ -390,6 +390,7 @@ mod tests {
     fn timeline() -> Timeline {
         let ms = Duration::from_millis;
         let power_loss = FaultLine {
+            hit: crate::hit::Hit::default(),
             kind: "power-loss".to_owned(),
             target: "leader(orders-0) = broker-2".to_owned(),
             nodes: vec![NodeId(2)],
@@ -403,6 +404,7 @@ mod tests {
             sites: Default::default(),
         };
         let slow_disk = FaultLine {
+            hit: crate::hit::Hit::default(),
             kind: "slow-disk".to_owned(),
             target: "broker-3".to_owned(),
             nodes: vec![NodeId(3)],

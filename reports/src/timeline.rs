@@ -146,6 +146,8 @@ pub struct FaultLine {
     pub kind: String,
     /// The target in the scenario and the nodes it meant: `leader(orders-0) = broker-2`.
     pub target: String,
+    #[serde(default, skip_serializing_if = "crate::hit::Hit::is_empty")]
+    pub hit: crate::hit::Hit,
     /// The nodes that it hit, in order. Empty for faults of clients, topics and single requests.
     pub nodes: Vec<NodeId>,
     /// When it started.

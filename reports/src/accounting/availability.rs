@@ -337,7 +337,7 @@ impl<'a> Cluster<'a> {
                 // Another member has taken over while that one was still away.
                 let has_timed_out = self.faults_during(span).any(|fault| {
                     ["crash-client", "pause-client"].contains(&fault.kind.as_str())
-                        && fault.target.ends_with(&group.group)
+                        && fault.hit.group.as_ref() == Some(&group.group)
                         && fault.from.abs_diff(span.0) < NOTABLE
                         && self.span(fault).1 > span.1
                 });

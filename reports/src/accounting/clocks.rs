@@ -23,8 +23,10 @@ fn has_fast_clock(timeline: &Timeline) -> bool {
 
 /// Whether a clock was ahead, but a step or a size can explain a deletion, too.
 pub(super) fn is_ambiguous(timeline: &Timeline) -> bool {
-    let by_step =
-        timeline.faults.iter().any(|fault| fault.kind == "delete-records" || fault.target.contains("retention."));
+    let by_step = timeline
+        .faults
+        .iter()
+        .any(|fault| fault.kind == "delete-records" || fault.hit.keys.iter().any(|key| key.contains("retention.")));
     has_fast_clock(timeline)
         && (by_step || timeline.context.partitions.values().any(|rules| rules.cleanup.retention_bytes.is_some()))
 }

@@ -112,6 +112,7 @@ fn report(topic: &str) -> RunReport {
         unclean: false,
     };
     let crash = FaultLine {
+        hit: crate::hit::Hit::default(),
         kind: "crash".to_owned(),
         target: format!("leader({topic}-0) = broker-1"),
         nodes: vec![NodeId(1)],

@@ -72,6 +72,7 @@ fn timeline(facts: &[(u64, i32, Observation)], acked_ms: u64) -> Timeline {
 
 fn crash(node: i32, from_ms: u64) -> crate::FaultLine {
     crate::FaultLine {
+        hit: crate::hit::Hit::default(),
         kind: "crash".to_owned(),
         target: format!("broker-{node}"),
         nodes: vec![NodeId(node)],

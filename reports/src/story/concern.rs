@@ -71,7 +71,7 @@ impl<'a> Concern<'a> {
 
     /// Whether a fault had an effect, and not only on other nodes or topics.
     pub(crate) fn is_hit_by(&self, fault: &FaultLine) -> bool {
-        let names = |topic: &String| fault.target.contains(topic.as_str());
+        let names = |topic: &String| fault.hit.topic.as_ref() == Some(topic);
         let topics = &self.timeline.topics;
         let is_elsewhere = if fault.nodes.is_empty() {
             let mut own = self.partitions.iter().filter_map(|id| topics.get(&id.topic));

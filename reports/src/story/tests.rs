@@ -45,6 +45,7 @@ fn torn(partition: i32) -> What {
 
 fn fault(kind: &str, from: u64, to: u64) -> FaultLine {
     FaultLine {
+        hit: crate::hit::Hit::default(),
         kind: kind.to_owned(),
         target: "leader(orders-0) = broker-3".to_owned(),
         nodes: vec![NodeId(3)],

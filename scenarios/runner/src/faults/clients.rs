@@ -4,6 +4,7 @@ use super::{Due, Faults, Fired};
 use crate::cluster::members::Members;
 use crate::recorder::moment;
 use rand_core::Rng;
+use reports::hit::Client::Workload;
 use sim::{HostId, ProcessState};
 
 /// The clients of which a fault hits one.
@@ -82,7 +83,11 @@ impl Faults<'_> {
                     .view(|view| view.names.iter().filter(|(_, name)| *name == topic).map(|(id, _)| *id).collect());
                 let names: Vec<String> = self.scene.recorder.producers(&ids).into_iter().filter(runs).collect();
                 let name = (self.chance.next_u32() as usize).checked_rem(names.len()).map(|at| names[at].clone());
-                (self.record(step, format!("{} of topic {topic}", name.as_deref().unwrap_or("no producer"))), name)
+                let record =
+                    self.record(step, format!("{} of topic {topic}", name.as_deref().unwrap_or("no producer")));
+                self.records[record].hit.topic = Some(topic.to_owned());
+                self.records[record].hit.client = name.clone().map(Workload);
+                (record, name)
             }
         };
         if name.is_none() {
@@ -92,7 +97,10 @@ impl Faults<'_> {
     }
 
     fn record_member(&mut self, step: &Fired, group: &str, name: Option<&str>) -> usize {
-        self.record(step, format!("{} of group {group}", name.unwrap_or("no consumer")))
+        let record = self.record(step, format!("{} of group {group}", name.unwrap_or("no consumer")));
+        self.records[record].hit.group = Some(group.to_owned());
+        self.records[record].hit.client = name.map(|name| Workload(name.to_owned()));
+        record
     }
 
     /// Starts the clients that have crashed.

@@ -24,6 +24,7 @@ use broker_types::lean::LeanMap;
 use checker::LossKind;
 use clients::Client;
 use reports::FaultLine;
+use reports::hit::{Hit, Messages};
 use scenarios_file::{
     Action, Api, DelayedRequestFault, DurationRange, Event, GroupOnly, RequestFault, SignedDuration, Target, Trigger,
 };
@@ -64,6 +65,7 @@ impl Fired {
 struct Record {
     word: &'static str,
     target: String,
+    hit: Hit,
     nodes: Vec<NodeId>,
     from: SimTime,
     to: Option<SimTime>,
@@ -389,9 +391,12 @@ impl<'a> Faults<'a> {
 
     /// Starts a record and returns its index.
     fn record(&mut self, step: &Fired, target: String) -> usize {
+        let mut hit = Hit::default();
+        hit.directory = step.directory;
         self.records.push(Record {
             word: step.word,
             target,
+            hit,
             nodes: Vec::new(),
             from: self.cluster.world.now(),
             to: None,
@@ -417,7 +422,11 @@ impl<'a> Faults<'a> {
     /// Starts one record for all nodes of a target.
     fn record_on(&mut self, step: &Fired, target: &Target) -> (usize, Vec<NodeId>) {
         let nodes = self.resolve(target);
-        (self.record_of(step, describe(target, &nodes) + &step.place(), nodes.clone()), nodes)
+        let record = self.record_of(step, describe(target, &nodes) + &step.place(), nodes.clone());
+        if let Target::Service(name) = target {
+            self.records[record].hit.client = Some(reports::hit::Client::Instance(name.clone()));
+        }
+        (record, nodes)
     }
 
     /// A fault that has one record for each node needs one without a node, too. Otherwise the report would leave it out.
@@ -715,6 +724,9 @@ impl<'a> Faults<'a> {
     ) {
         let nodes = self.resolve(target);
         let record = self.record(step, format!("{api} at {}", describe(target, &nodes)));
+        let servers = (*target != Target::All).then(|| nodes.clone());
+        self.records[record].hit.messages = Some(Messages { api: api.name.to_owned(), servers, at: None });
+
         let servers = nodes.into_iter().map(|node| self.host(node)).collect();
         let fault = requests::RequestFault { message, api_key: api.key, servers, countdown: nth, delay, hit_at: None };
         self.records[record].request = Some(self.cluster.requests.start(fault));
@@ -787,11 +799,13 @@ impl<'a> Faults<'a> {
                     }
                 }
                 let mut to = record.to;
+                let mut hit = record.hit.clone();
                 if let Some(fault) = record.request.map(|index| self.cluster.requests.get(index))
                     && let Some(hit_at) = fault.hit_at
                 {
                     effects.insert(fault.effect().to_owned(), 1);
                     to = Some(hit_at + fault.delay.unwrap_or_default());
+                    hit.messages.get_or_insert_default().at = Some(since_start(hit_at));
                 }
                 if let Some(fault) =
                     record.outside.map(|index| self.cluster.shared.mailbox(|mailbox| mailbox.faults[index]))
@@ -811,6 +825,7 @@ impl<'a> Faults<'a> {
                     sites: sites.unwrap_or_default(),
                     kind: record.word.to_owned(),
                     target: record.target.clone(),
+                    hit,
                     nodes: record.nodes.clone(),
                     from: since_start(record.from),
                     to: to.map(since_start),

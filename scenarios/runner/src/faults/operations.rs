@@ -119,6 +119,13 @@ impl Faults<'_> {
             other => unreachable!("`{}` is not an operation", other.word()),
         };
         let record = self.record(step, target);
+        let hit = &mut self.records[record].hit;
+        if !matches!(action, Action::AddBroker(_) | Action::RemoveBroker(_)) {
+            hit.topic.clone_from(&topic);
+        }
+        if let Action::AlterConfig(change) = &action {
+            hit.keys.extend(change.config.keys().cloned());
+        }
         self.enqueue(record, action, topic, brokers);
     }
 

@@ -5,6 +5,7 @@ use crate::cluster::mailbox::{BridgeMailbox, GRACE, Instance, Interference, Orde
 use crate::nemesis::ScheduledStep;
 use rand_core::Rng;
 use reports::FaultLine;
+use reports::hit::{Client, Messages};
 use scenarios_file::{Action, OUTSIDE_ACTIONS};
 use sim::NetworkFault;
 use std::time::Duration;
@@ -19,7 +20,9 @@ impl Faults<'_> {
             return false;
         }
         let now = self.cluster.world.now();
-        let ((instance, command), (message, way)) = (self.instance(action), self.current_message());
+        let (instance, name) = self.instance(action);
+        let command = name.clone().unwrap_or_else(|| "the command".to_owned());
+        let (message, way) = self.current_message();
         let stop = |order, down: Option<Duration>| {
             (Interference::Stop { order, until: down.map(|down| now + down) }, command.clone(), down)
         };
@@ -52,6 +55,15 @@ impl Faults<'_> {
             _ => return false,
         };
         let record = self.record(step, target);
+        let hit = &mut self.records[record].hit;
+        let of_api = |api: scenarios_file::Api| Some(Messages { api: api.name.to_owned(), ..Messages::default() });
+        match action {
+            Action::HoldRequests(fault) => hit.messages = of_api(fault.api),
+            Action::RefuseRequests(fault) => hit.messages = of_api(fault.api),
+            Action::CutConnection(_) | Action::DelayMessage(_) | Action::Rebalance(_) | Action::SkipTime(_) => {}
+            _ => hit.client = Some(name.map_or(Client::Command, Client::Instance)),
+        }
+
         self.records[record].outside = Some(self.cluster.shared.mailbox(|mailbox| {
             mailbox.faults.push(OutsideFault { what, instance, is_new: true, ended: None, hits: 0 });
             mailbox.wake_bridge();
@@ -69,15 +81,15 @@ impl Faults<'_> {
     }
 
     /// The index and the name of the instance that a fault of the command hits. Of those that the step allows, it is the one whose
-    /// message has fired the step, or else one that runs.
-    fn instance(&mut self, action: &Action) -> (usize, String) {
+    /// message has fired the step, or else one that runs. The only instance of a command has no name.
+    fn instance(&mut self, action: &Action) -> (usize, Option<String>) {
         self.cluster.shared.mailbox(|BridgeMailbox { instances, .. }| {
             let is_allowed = |one: &Instance| action.service().map_or(!one.is_spared, |name| one.is_called(name));
             let allowed: Vec<usize> = (0..instances.len()).filter(|index| is_allowed(&instances[*index])).collect();
             if allowed.len() < 2
                 && instances.first().is_none_or(|one| one.service.is_none() && action.service().is_none())
             {
-                return (0, "the command".to_owned());
+                return (0, None);
             }
 
             let numbered = action.instance().and_then(|number| allowed.get(number as usize - 1).copied());
@@ -87,7 +99,8 @@ impl Faults<'_> {
                 let drawn = (self.chance.next_u32() as usize).checked_rem(running.len());
                 drawn.map(|at| running[at]).or(allowed.first()).copied()
             });
-            index.map_or((instances.len(), "no service".to_owned()), |index| (index, instances[index].name.clone()))
+            let name = index.map_or("no service", |index| &instances[index].name);
+            (index.unwrap_or(instances.len()), Some(name.to_owned()))
         })
     }
 

@@ -96,6 +96,7 @@ impl Faults<'_> {
         if let Some(((.., when), path)) = point.zip(event.path.as_ref()) {
             for record in self.records[before..].iter_mut().filter(|record| record.nodes == event.node.as_slice()) {
                 record.target += &format!(" [{when} {path}]");
+                record.hit.point = Some(format!("{when} {path}"));
             }
         }
     }
