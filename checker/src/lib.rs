@@ -29,6 +29,7 @@ pub use evidence::answer::{
 };
 pub use evidence::calls::{Call, CoordinatorAnswer, FetchedPartition, Received, Sent, VoterCall};
 pub use evidence::conditions::Conditions;
+pub use evidence::context::OutsideMember;
 pub use evidence::context::{
     Allowed, Cleanup, Compaction, Context, CoordinatorTimers, Excuse, ExcuseKind, Loss, LossKind, OffsetReset,
     PartitionRules, Patience, ProgressLimits, SourceNames, TransactionVersion,
@@ -59,6 +60,7 @@ pub use judge::{NOT_ON_THE_WIRE, judge, judge_and_count, judge_log};
 pub use measures::gaps::{Gap, GroupGaps, PartitionGaps, group_gaps};
 pub use measures::harms::{Harm, Harmed, Why};
 pub use measures::lag::{RealtimeLag, realtime_lag};
+pub use measures::owners::{Tenure, tenures};
 pub use promises::convergence::converged;
 
 pub use registry::{CHECKS, CheckInfo, Evidence, Insight};

@@ -2,7 +2,7 @@
 
 use crate::Timeline;
 use crate::html::{self, fill, scripts};
-use crate::story::{self, Owners};
+use crate::story;
 use broker_types::lean::LeanMap;
 use serde_json::{Value, json};
 
@@ -28,8 +28,9 @@ pub fn page(title: &str, nonce: u128) -> String {
 pub fn story(timeline: &Timeline) -> Value {
     let moments = story::moments(timeline, usize::MAX);
     let mut owners: LeanMap<String, Vec<String>> = LeanMap::new();
-    for (_, partition, session) in Owners::of(timeline).current() {
-        let name = timeline.context.session_name(session);
+    for (_, partition, tenures) in checker::tenures(&timeline.history, &timeline.context) {
+        let Some(current) = tenures.last().filter(|last| last.until.is_none()) else { continue };
+        let name = timeline.member_name(current.session);
         owners
             .entry(name.split('#').next().unwrap_or_default().to_owned())
             .or_default()

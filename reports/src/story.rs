@@ -12,7 +12,6 @@ mod rules;
 pub(crate) use concern::Concern;
 pub use concern::is_general;
 pub(crate) use moments::{Moment, moments};
-pub(crate) use owners::Owners;
 pub(crate) use replicas::Replicas;
 
 use crate::fault::{is_operation, merged, phrase};
@@ -166,7 +165,7 @@ fn lines(timeline: &Timeline, max_lines: usize) -> Vec<Line> {
     let mut all: Vec<Line> = faults
         .into_iter()
         .chain(events)
-        .chain(Owners::of(timeline).lines())
+        .chain(owners::lines(timeline))
         .chain(remarks)
         .chain(services(timeline))
         .collect();

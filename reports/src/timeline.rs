@@ -246,6 +246,12 @@ impl Timeline {
         own.map(|(session, _)| *session).collect()
     }
 
+    /// The name of a group's member. The instances of a service have the same `client.id`, so their hosts tell them apart.
+    pub(crate) fn member_name(&self, session: checker::SessionId) -> String {
+        let outside = self.context.outside_members.iter().find(|(other, _)| *other == session);
+        outside.and_then(|(_, member)| member.host.clone()).unwrap_or_else(|| self.context.session_name(session))
+    }
+
     /// What a successful send was. With `acks=0`, no broker has acknowledged it.
     pub(crate) fn success(&self) -> &'static str {
         let is_blind =

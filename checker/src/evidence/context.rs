@@ -329,6 +329,9 @@ pub struct Context {
     /// The history was built from requests and responses, so it has no seeks, and no records that were delivered to a member.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_from_wire: bool,
+    /// What such a history lacks about the members of groups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outside_members: Vec<(SessionId, OutsideMember)>,
     /// What this broker does not promise, or what the evidence about it does not show.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rules_off: Vec<Rule>,
@@ -397,6 +400,18 @@ pub struct Context {
     /// For histories that were converted from another format.
     #[serde(skip)]
     pub source: Option<SourceNames>,
+}
+
+/// A member of a group, as its requests show it.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OutsideMember {
+    /// Its service or instance, if the application has several.
+    pub host: Option<String>,
+    /// Its last request to the coordinator before each assignment of any member, and after the last one.
+    pub heard: Vec<SimTime>,
+    /// When it left its group, or its process ended.
+    pub ended: Option<SimTime>,
 }
 
 impl Context {

@@ -3,4 +3,5 @@
 pub(crate) mod gaps;
 pub(crate) mod harms;
 pub(crate) mod lag;
+pub(crate) mod owners;
 pub(crate) mod repeats;

@@ -33,15 +33,17 @@ pub(super) fn data(
     let tape = tape(timeline, shown, &mut actors);
     let topics: Vec<Value> = tape.topics().iter().map(|id| json!(topic_name(timeline, Uuid(*id)))).collect();
     let topic_ids: Vec<String> = tape.topics().iter().map(|id| Uuid(*id).to_string()).collect();
+    let tenures = tenures(timeline, &actors, tape.topics());
     let (columns, bytes) = tape.finish()?;
     let mut head = json!({
         "is_merged": !timeline.resolution.is_zero() || shown.observed.len() < timeline.observed.len(),
         "nodes": timeline.nodes.iter().map(|(id, name)| json!({ "id": id, "name": name })).collect::<Vec<_>>(),
-        "sessions": actors.sessions.keys().map(|id| timeline.context.session_name(*id)).collect::<Vec<_>>(),
+        "sessions": actors.sessions.keys().map(|id| timeline.member_name(*id)).collect::<Vec<_>>(),
         "topics": topics,
         "topic_ids": topic_ids,
         "columns": columns,
         "faults": faults(timeline),
+        "tenures": tenures,
         "voters": voters(timeline),
         "observers": observers(timeline),
         "versions": versions(timeline),
@@ -79,6 +81,23 @@ pub(crate) fn faults(timeline: &Timeline) -> Vec<Value> {
         })
     });
     all.collect()
+}
+
+/// For each partition of each group: its members, each with its index among the actors, its start, its end and its release.
+fn tenures(timeline: &Timeline, actors: &Actors, topics: &[u128]) -> Value {
+    let micros = |at: checker::SimTime| at.0 / 1000;
+    let all = checker::tenures(&timeline.history, &timeline.context).into_iter();
+    let rows = all.filter_map(|(group, partition, tenures)| {
+        let topic = topics.iter().position(|topic| *topic == partition.topic.0)?;
+        let times = tenures.iter().filter_map(|tenure| {
+            // Requests show a release only with the next assignment.
+            let released = if timeline.context.is_from_wire { None } else { tenure.released };
+            let actor = actors.sessions.get(&tenure.session)?;
+            Some(json!([actor, micros(tenure.from), tenure.until.map(micros), released.map(micros)]))
+        });
+        Some(json!([group, topic, partition.partition, times.collect::<Value>()]))
+    });
+    rows.collect()
 }
 
 /// Timelines of older builds lack the voters, but have their votes.

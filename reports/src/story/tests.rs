@@ -194,7 +194,7 @@ fn a_rebalance_names_the_partitions_that_move_and_is_not_a_fault() {
         "   2.200s  member-2 takes over orders-1 and orders-2 from member-1",
     ];
     assert_eq!(story(&timeline, 8), expected);
-    assert_eq!(Owners::of(&timeline).current().collect::<Vec<_>>(), [("billing", orders(0), SessionId(1))]);
+    assert_eq!(crate::live::story(&timeline)["owners"], serde_json::json!({ "member-1": ["orders-0"] }));
 }
 
 #[test]

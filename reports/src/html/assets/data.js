@@ -22,6 +22,13 @@ class Run {
     this.actors = [...this.nodes.map((node) => node.name), ...this.sessions];
     this.nodeIndex = new Map(this.nodes.map((node, index) => [node.id, index]));
     this.#findPartitions();
+    this.tenures = (head.tenures ?? []).flatMap(([group, topic, number, times]) => {
+      const partition = this.partitionOf(this.known, topic, number);
+      return times.map(([who, from, until, released], index) => {
+        const taken = times[index + 1]?.[1] ?? Infinity;
+        return { group, partition, who, from, until: until ?? Infinity, taken, released: released ?? 0 };
+      });
+    });
   }
 
   /** Gives each partition an index, and each event about a partition that index. */

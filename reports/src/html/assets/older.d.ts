@@ -15,6 +15,16 @@ export interface Fault {
   links: number[][];
   is_cut: boolean;
 }
+/** A time in which a member consumes a partition. From `taken` to `released`, it still has one that its successor has got. */
+export interface Tenure {
+  group: string;
+  partition: number;
+  who: number;
+  from: number;
+  until: number;
+  taken: number;
+  released: number;
+}
 export interface Plot {
   title: string;
   unit: string;
@@ -57,6 +67,7 @@ export class Run {
   is_merged: boolean;
   focus: string | null;
   faults: Fault[];
+  tenures: Tenure[];
   violations: { at: number }[];
   moments: Moment[];
   plots: Plot[];

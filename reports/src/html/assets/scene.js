@@ -30,6 +30,10 @@ const MOST_REPLICAS = 12;
 /** @param {string} a @param {string} b */
 export const byName = (a, b) => a.localeCompare(b, 'en', { numeric: true });
 
+/** @param {import('./older.js').Tenure[]} tenures @param {number} time */
+export const tenuresAt = (tenures, time) =>
+  tenures.filter(({ from, until, taken, released }) => (from <= time && time < until) || (taken <= time && time < released));
+
 /**
  * The partitions that the picture shows.
  * @param {string[]} all @param {string} selected @param {number} brokers
@@ -97,8 +101,6 @@ export class Scenes {
     /** @type {Changes<string>} */
     this.version = new Changes();
     for (const [at, node, version] of run.versions) this.version.add(node, at, version);
-    /** @type {Changes<string[]>} */
-    this.owned = new Changes();
     /** @type {[string, History][]} */
     this.histories = [];
     this.showsAll = false;
@@ -109,7 +111,6 @@ export class Scenes {
     this.tiered = new Set();
     eachEvent(run, ['RemoteSegmentChanged'], (event) => this.tiered.add(run.partitions[run.partition(event)].name));
     this.#readNodes();
-    this.#readClients();
     /** When each client sent its first message. The runner's own client is left out. @type {Map<string, number>} */
     this.clients = new Map();
     eachEvent(run.traffic, ['Message'], (_event, _kind, at, host) => {
@@ -144,21 +145,14 @@ export class Scenes {
     for (const list of this.quorum.lists.values()) list.sort(([a], [b]) => a - b);
   }
 
-  #readClients() {
+  /** The names of the partitions that the members on a host consume. @param {string} host @param {number} time */
+  #owned(host, time) {
     const { run } = this;
-    /** @type {Map<string, Map<number, string[]>>} */
-    const hosts = new Map();
-    eachEvent(run, ['assign', 'revoke'], (event, kind, at, session) => {
-      const client = run.actors[session].split('#')[0];
-      const host = run.hosts.includes(client) ? client : 'application';
-      // All outside clients share one host. On any other host, a new session replaces the old one.
-      const sessions = hosts.get(host) ?? new Map();
-      const key = host === client ? 0 : session;
-      const named = run.partitionList(event, 'partitions').map((index) => run.partitions[index].name);
-      const rest = () => (sessions.get(key) ?? []).filter((/** @type {string} */ name) => !named.includes(name));
-      hosts.set(host, sessions.set(key, kind === 'assign' ? named : rest()));
-      this.owned.add(host, at, [...new Set([...sessions.values()].flat())]);
+    const own = tenuresAt(run.tenures, time).filter(({ who }) => {
+      const client = run.actors[who].split('#')[0];
+      return host === (run.hosts.includes(client) ? client : 'application');
     });
+    return [...new Set(own.map(({ partition }) => run.partitions[partition].name))];
   }
 
   /** @param {string} selected The name of a partition. */
@@ -232,7 +226,7 @@ export class Scenes {
         .map(([name, first]) => ({
           name,
           process: time < first && first > 1e6 && !processes.has(name) ? 'absent' : process(name),
-          partitions: this.owned.at(name, time) ?? [],
+          partitions: this.#owned(name, time),
         })),
     };
   }

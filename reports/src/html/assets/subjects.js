@@ -92,58 +92,22 @@ function quorumLanes(run) {
 /** For each group: one lane for each partition, with the clients that consumed it. */
 function groupLanes(run) {
   const groups = new Map();
-  const members = new Map();
-  const finish = (group, partition, session, at) => {
-    const bar = groups
-      .get(group)
-      ?.get(partition)
-      ?.findLast((bar) => bar.session === session && bar.to === run.end);
-    if (bar) bar.to = at;
-  };
-  eachEvent(run, ['assign', 'revoke', 'stop'], (i, kind, at, session) => {
-    const known = members.get(session);
-    if (kind === 'stop') {
-      for (const partition of known?.partitions ?? []) finish(known.group, partition, session, at);
-      members.delete(session);
-      return;
-    }
-    const group = run.text(i, 'group');
-    const named = run.partitionList(i, 'partitions');
-    const before = known?.partitions ?? [];
-    const now = kind === 'assign' ? named : before.filter((partition) => !named.includes(partition));
+  for (const { group, partition, who, from, until, taken, released } of run.tenures) {
     if (!groups.has(group)) groups.set(group, new Map());
     const lanes = groups.get(group);
-    for (const partition of before) if (!now.includes(partition)) finish(group, partition, session, at);
-    for (const partition of now) {
-      if (before.includes(partition)) continue;
-      if (!lanes.has(partition)) lanes.set(partition, []);
-      lanes
-        .get(partition)
-        .push({ from: at, to: run.end, size: 16, session, color: epochColor(session), text: run.actors[session] });
-    }
-    members.set(session, { group, partitions: now });
-  });
-  const last = (lanes) => Math.max(...[...lanes.values()].flat().map((bar) => bar.to));
+    if (!lanes.has(partition)) lanes.set(partition, []);
+
+    const bars = lanes.get(partition);
+    bars.unshift({ from, to: Math.min(until, run.end), size: 16, color: epochColor(who), text: run.actors[who] });
+    if (until < taken && taken < Infinity) bars.push({ from: until, to: taken, size: 3, color: palette.bad, text: '' });
+    if (taken < released) bars.push({ from: taken, to: released, size: 22, color: palette.bad, text: 'two owners' });
+  }
   return [...groups].map(([group, lanes]) => ({
     title: `Group ${group}: the client that consumes each partition. Red: none, or two.`,
     lanes: [...lanes]
-      .map(([partition, bars]) => ({ name: run.partitions[partition].name, bars: withGaps(bars, last(lanes)) }))
+      .map(([partition, bars]) => ({ name: run.partitions[partition].name, bars }))
       .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
   }));
-}
-
-/** Adds red where no client consumed until `end`, or two did at the same time. */
-function withGaps(bars, end) {
-  const found = [];
-  let covered = bars[0]?.from ?? end;
-  for (const bar of [...bars].sort((a, b) => a.from - b.from)) {
-    if (bar.from > covered) found.push({ from: covered, to: bar.from, size: 3, color: palette.bad, text: '' });
-    else if (bar.from < covered)
-      found.push({ from: bar.from, to: Math.min(covered, bar.to), size: 22, color: palette.bad, text: 'two owners' });
-    covered = Math.max(covered, bar.to);
-  }
-  if (covered < end) found.push({ from: covered, to: end, size: 3, color: palette.bad, text: '' });
-  return [...bars, ...found];
 }
 
 /** One lane for each transactional id: open transactions, and how they ended. */

@@ -153,6 +153,9 @@ impl Bridge {
 
     /// A process of an instance or of the check has ended.
     fn exited(&mut self, index: usize, exit: Exit) {
+        let scene = &self.around.scene;
+        scene.recorder.wire(|wire| wire.process_ended(index, scene.now()));
+
         let (now, mut activity) = (self.around.world.now(), self.around.outside.activity());
         activity.assertions.close(index, moment(now));
         if index == self.commands.count() {

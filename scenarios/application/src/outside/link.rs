@@ -150,7 +150,13 @@ impl Link {
             if super::idle_member::is_join(request) {
                 around.scene.shared.mailbox(|mailbox| _ = mailbox.join.get_or_insert_with(|| request.clone()));
             }
-            let origin = Origin { peer: FIRST_PEER + self.id, broker: self.broker, client, is_final: false };
+            let origin = Origin {
+                peer: FIRST_PEER + self.id,
+                broker: self.broker,
+                client,
+                is_final: false,
+                instance: Some(self.instance),
+            };
             let now = around.scene.now();
             around.scene.recorder.wire(|wire| wire.request(&origin, now, request))?
         });

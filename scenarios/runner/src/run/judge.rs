@@ -190,11 +190,17 @@ fn known_without_bug(report: &RunReport) -> Option<String> {
 
 /// Takes the history that is judged, and names its sessions. Also returns what that history lacks.
 fn history(evidence: &mut Evidence, end: SimTime) -> (History, Details, Vec<String>) {
-    let Some(wire) = evidence.recorder.wire(std::mem::take) else {
+    let Some(mut wire) = evidence.recorder.wire(std::mem::take) else {
         let history = evidence.recorder.take();
         evidence.context.sessions = evidence.recorder.names(&history);
         return (history, Details::default(), Vec::new());
     };
+    let hosts = evidence.shared.mailbox(|mailbox| match &mailbox.instances[..] {
+        [only] if only.service.is_none() => Vec::new(),
+        all => all.iter().map(|instance| instance.name.clone()).collect(),
+    });
+    evidence.context.outside_members = wire.take_members(&hosts);
+
     let finished =
         evidence.shared.view(|view| wire.finish(&view.names, |id| view.topic_id(&view.names[&id]) == Some(id), end));
     (evidence.context.sessions, evidence.context.is_from_wire) = (finished.sessions, true);

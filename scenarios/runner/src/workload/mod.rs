@@ -119,7 +119,7 @@ impl Scene {
             return client.on_request(repeats);
         }
         let is_final = client_id == consume::FINAL_READER;
-        let origin = Origin { peer, broker: NodeId(0), client: client_id.into(), is_final };
+        let origin = Origin { peer, broker: NodeId(0), client: client_id.into(), is_final, instance: None };
         let (scene, unanswered) = (self.clone(), origin.clone());
         client.on_request(move |request| match request {
             Request::Produce(produce) if produce.acks == 0 => drop(scene.asked_on_wire(&unanswered, request)),

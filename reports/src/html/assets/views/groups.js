@@ -1,6 +1,6 @@
 /** Groups: partitions that move between the members of a consumer group, and the records that members of a share group hold. */
 
-import { byName } from '../scene.js';
+import { byName, tenuresAt } from '../scene.js';
 import { atMost, box, counted, eventsOf, hue, replayed, tenths, tile } from './parts.js';
 import { sharePainters } from './shares.js';
 
@@ -28,22 +28,26 @@ function lateMembers(run, events, time, owned) {
 
 /** @param {Run} run @param {string} group @param {number[]} events @returns {import('./parts.js').Painter} */
 function consumerGroup(run, group, events) {
-  /** `freed` has the time at which each partition last lost a member. @type {() => { owned: Map<number, number[]>, freed: Map<number, number>, coordinator: string }} */
-  const start = () => ({ owned: new Map(), freed: new Map(), coordinator: '' });
+  /** `latest` has the newest session of each member's name. @type {() => { latest: Map<string, number>, coordinator: string }} */
+  const start = () => ({ latest: new Map(), coordinator: '' });
   const stateAt = replayed(run, events, start, (state, event, kind) => {
-    const [who, named] = [run.who[event], run.partitionList(event, 'partitions')];
-    const before = state.owned.get(who) ?? [];
-    for (const partition of [...before, ...named]) state.freed.set(partition, run.at[event]);
-    if (kind === 'GroupChanged')
-      state.coordinator = `coordinator ${run.actors[who]} · epoch ${run.get(event, 'epoch')}`;
-    else if (kind === 'stop') state.owned.delete(who);
-    else state.owned.set(who, kind === 'assign' ? named : before.filter((one) => !named.includes(one)));
+    const name = run.actors[run.who[event]];
+    if (kind === 'GroupChanged') state.coordinator = `coordinator ${name} · epoch ${run.get(event, 'epoch')}`;
+    else if (kind === 'stop') state.latest.delete(name);
+    else state.latest.set(name, run.who[event]);
   });
+  const tenures = run.tenures.filter((tenure) => tenure.group === group);
   const assignments = events.filter((event) => run.kindOf(event) === 'assign').reverse();
   /** The time of each member's first assignment. */
   const sessions = new Map(assignments.map((event) => [run.who[event], run.at[event]]));
   return (time, { clients }) => {
-    const { owned, freed, coordinator } = stateAt(time);
+    const { latest, coordinator } = stateAt(time);
+    /** @type {Map<number, number[]>} */
+    const owned = new Map([...latest.values()].map((who) => [who, []]));
+    for (const { who, partition } of tenuresAt(tenures, time)) owned.set(who, [...(owned.get(who) ?? []), partition]);
+    /** When the latest tenure of each partition ends. */
+    const freed = new Map(tenures.filter(({ from }) => from <= time).map(({ partition, until }) => [partition, until]));
+
     const taken = [...owned.values()].flat();
     const free = [...freed.keys()].filter((one) => !taken.includes(one));
     const isOneTopic = new Set([...freed.keys()].map((one) => run.partitions[one].topic)).size === 1;

@@ -173,6 +173,7 @@ impl Wire {
             partitions,
         };
         let session = self.member(&pending.origin, &request.group, &request.member);
+        self.members.assigned(session, &pending.origin, at);
         self.done(session, at, at, OpKind::Assign(assign));
     }
 
@@ -212,6 +213,7 @@ impl Wire {
             partitions: given.or_else(|| Some(former.as_ref()?.partitions.clone())).unwrap_or_default(),
         };
         if former.as_ref() != Some(&assign) {
+            self.members.assigned(session, &pending.origin, at);
             self.done(session, at, at, OpKind::Assign(assign.clone()));
         }
         self.groups.assigned.insert(session, assign);

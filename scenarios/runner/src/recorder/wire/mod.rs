@@ -10,6 +10,7 @@ mod admin;
 mod fetch;
 mod finish;
 mod groups;
+mod members;
 mod produce;
 mod transactions;
 
@@ -41,6 +42,9 @@ pub struct Origin {
     /// It does the final reads.
     #[doc(hidden)]
     pub is_final: bool,
+    /// The index of the application's instance.
+    #[doc(hidden)]
+    pub instance: Option<usize>,
 }
 
 /// A request without a response so far.
@@ -143,6 +147,7 @@ pub struct Wire {
     reads: fetch::Reads,
     transactions: transactions::Transactions,
     groups: groups::Groups,
+    members: members::Members,
     admin: admin::Admin,
     /// The share groups that clients have joined, in that order.
     pub share_groups: Vec<GroupId>,
@@ -163,6 +168,7 @@ pub fn key_id(key: &[u8]) -> u64 {
 impl Wire {
     /// Records a request. Returns `None` if its response does not matter.
     pub fn request(&mut self, origin: &Origin, at: SimTime, request: &Request) -> Option<Pending> {
+        self.note_sign_of_life(at, request);
         let (mut entries, mut positions) = (Vec::new(), fetch::Positions::new());
         match request {
             Request::Produce(body) => {
