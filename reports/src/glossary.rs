@@ -5,6 +5,8 @@
 pub struct Term {
     names: &'static str,
     pub meaning: &'static str,
+    /// The number of the lesson that shows it.
+    pub lesson: Option<&'static str>,
     /// These stand before the empty line. Pages explain them in place.
     pub(crate) is_of_kafka: bool,
 }
@@ -17,10 +19,9 @@ impl Term {
 
 pub fn terms() -> impl Iterator<Item = Term> {
     include_str!("glossary.tsv").split("\n\n").zip([true, false]).flat_map(|(part, is_of_kafka)| {
-        part.lines().filter_map(|line| line.split_once('\t')).map(move |(names, meaning)| Term {
-            names,
-            meaning,
-            is_of_kafka,
+        part.lines().filter_map(move |line| {
+            let mut cells = line.split('\t');
+            Some(Term { names: cells.next()?, meaning: cells.next()?, lesson: cells.next(), is_of_kafka })
         })
     })
 }
@@ -31,11 +32,13 @@ mod tests {
 
     #[test]
     fn the_manual_has_this_glossary() {
-        let mut rows: Vec<_> = super::terms().map(|term| format!("| {} | {} |\n", term.names, term.meaning)).collect();
+        let mut rows: Vec<_> = super::terms()
+            .map(|term| format!("| {} | {} | {} |\n", term.names, term.meaning, term.lesson.unwrap_or_default()))
+            .collect();
         rows.lean_sort_by_key(|row| row.to_lowercase());
         let text = format!(
             "# Glossary\n\n<!-- Generated from reports/src/glossary.tsv. -->\n\n`trial explain WORD` prints these, and also knows \
-             checks, marks, faults, reasons for losses and error codes.\n\n| term | meaning |\n|---|---|\n{}",
+             checks, marks, faults, reasons for losses and error codes.\n\n| term | meaning | lesson |\n|---|---|--:|\n{}",
             rows.concat()
         );
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/GLOSSARY.md");

@@ -2,6 +2,7 @@
 
 use broker_types::ErrorCode;
 use checker::Reason;
+use reports::glossary::Term;
 use scenarios_runner::planted_bugs::PLANTED_BUGS;
 
 /// A word, its kind and its meaning.
@@ -11,7 +12,9 @@ pub(super) fn all() -> Vec<Meaning> {
     let mut all = Vec::new();
     let mut add = |word: &str, kind, meaning: String| all.push((word.to_owned(), kind, meaning));
     for term in reports::glossary::terms() {
-        term.names().for_each(|name| add(name, "term", term.meaning.to_owned()));
+        if error_of(term).is_none() {
+            term.names().for_each(|name| add(name, "term", text_of(term)));
+        }
     }
     for reason in Reason::ALL {
         let cure = reason.prevention().map(|cure| format!(" To prevent it: {cure}.")).unwrap_or_default();
@@ -27,9 +30,13 @@ pub(super) fn all() -> Vec<Meaning> {
             }
         }
     }
-    for error in (-1..=i16::from(u8::MAX)).filter_map(ErrorCode::from_code) {
+    for error in errors() {
         let retry = if error.is_retriable() { "retriable" } else { "not retriable" };
-        add(error.name(), "error", format!("Code {} of Kafka's protocol. It is {retry}.", error.code()));
+        let code = format!("Code {} of Kafka's protocol. It is {retry}.", error.code());
+        match reports::glossary::terms().find(|term| term.names().next() == Some(error.name())) {
+            Some(term) => term.names().for_each(|name| add(name, "error", format!("{code} {}", text_of(term)))),
+            None => add(error.name(), "error", code),
+        }
     }
     for planted in PLANTED_BUGS {
         add(planted.bug.id(), "planted bug", format!("{}. {}", planted.title, planted.story));
@@ -42,10 +49,39 @@ pub(super) fn all() -> Vec<Meaning> {
     all
 }
 
-/// Case, separators and a plural do not matter.
+fn errors() -> impl Iterator<Item = ErrorCode> {
+    (-1..=i16::from(u8::MAX)).filter_map(ErrorCode::from_code)
+}
+
+fn error_of(term: Term) -> Option<ErrorCode> {
+    errors().find(|error| term.names().next() == Some(error.name()))
+}
+
+fn text_of(term: Term) -> String {
+    match term.lesson {
+        Some(lesson) => format!("{} See the lesson `trial learn {lesson}`.", term.meaning),
+        None => term.meaning.to_owned(),
+    }
+}
+
+/// Case, separators and a plural do not matter. Nor do a package or a class of Java, and the endings of its names.
+fn plain(word: &str) -> String {
+    let word = word.trim();
+    let qualified = word.rsplit_once('.').filter(|(_, last)| last.ends_with("Exception") || last.contains('_'));
+    let name = qualified.map_or(word, |(_, last)| last).trim_end_matches("_CONFIG");
+
+    let letters: String = name.to_lowercase().chars().filter(|letter| letter.is_alphanumeric()).collect();
+    letters.trim_end_matches('s').to_owned()
+}
+
 pub(super) fn meanings(word: &str) -> Vec<Meaning> {
-    let plain = |word: &str| word.trim().to_lowercase().replace(['-', '_'], " ").trim_end_matches('s').to_owned();
-    all().into_iter().filter(|(known, ..)| plain(known) == plain(word)).collect()
+    let wanted = plain(word);
+    let is_meant = |(known, kind, _): &Meaning| {
+        plain(known) == wanted || *kind == "error" && plain(&format!("{known}Exception")) == wanted
+    };
+    let mut found: Vec<Meaning> = all().into_iter().filter(is_meant).collect();
+    found.dedup_by(|later, first| later.2 == first.2);
+    found
 }
 
 #[cfg(test)]
@@ -62,6 +98,23 @@ mod tests {
             assert!(meanings(word).first().is_some_and(|(.., meaning)| meaning.len() > 20), "{word}");
         }
         assert_eq!((meanings("partition").len(), meanings("").len()), (2, 0));
+    }
+
+    #[test]
+    fn terms_settings_and_errors_have_a_lesson_also_by_their_java_names() {
+        for (word, lesson) in [
+            ("KRaft", 7),
+            ("replication factor", 4),
+            ("leader-epoch", 6),
+            ("preferred leader", 1),
+            ("NOT_ENOUGH_REPLICAS", 4),
+            ("org.apache.kafka.common.errors.NotEnoughReplicasException", 4),
+            ("OutOfOrderSequenceException", 9),
+            ("TopicConfig.MIN_IN_SYNC_REPLICAS_CONFIG", 4),
+        ] {
+            let [(.., meaning)] = &meanings(word)[..] else { panic!("{word}: {:?}", meanings(word)) };
+            assert!(meaning.contains(&format!("`trial learn {lesson}`")), "{word}: {meaning}");
+        }
     }
 
     #[test]
