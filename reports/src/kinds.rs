@@ -2,6 +2,7 @@
 
 use crate::text::{counted, wrapped};
 use crate::{RunReport, group_of};
+use broker_types::{ErrorCode, TopicName};
 use checker::{CheckInfo, Reason, Violation};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -83,20 +84,44 @@ impl KindReport {
     }
 }
 
+fn is_kafkas(topic: &str) -> bool {
+    topic == TopicName::METADATA || topic == TopicName::REMOTE_METADATA || TopicName::from(topic).is_internal()
+}
+
+fn is_in_capitals(word: &str) -> bool {
+    word.contains('_') && word.chars().all(|letter| letter.is_ascii_uppercase() || letter == '_')
+}
+
+fn is_error(word: &str) -> bool {
+    is_in_capitals(word) && (-1..=i16::from(u8::MAX)).filter_map(ErrorCode::from_code).any(|error| error.name() == word)
+}
+
+/// The kind that a line of `--accept` stands for. Releases up to 0.3.0 took any name in capitals for an error.
+#[doc(hidden)]
+#[must_use]
+pub fn without_names(kind: &str) -> String {
+    let Some((check, symptom)) = kind.split_once(": ").filter(|(check, _)| CheckInfo::find(check).is_some()) else {
+        return kind.to_owned();
+    };
+    let parts: Vec<&str> = symptom.split(", ").filter(|part| !is_in_capitals(part) || is_error(part)).collect();
+    if parts.is_empty() { check.to_owned() } else { format!("{check}: {}", parts.join(", ")) }
+}
+
 /// The sort of log, the errors, and the rule that would allow it.
-fn symptom(violation: &Violation) -> String {
+fn symptom(report: &RunReport, violation: &Violation) -> String {
     let place = violation.subject.as_ref().map(|subject| match subject.log.rsplit_once(' ') {
         Some((sort, _)) => format!("of a {sort}"),
-        None if subject.log.starts_with("__") => {
+        None if subject.log.rsplit_once('-').is_some_and(|(topic, _)| is_kafkas(topic)) => {
             format!("in {}", subject.log.trim_end_matches(|one: char| one == '-' || one.is_ascii_digit()))
         }
         None => "in a topic".to_owned(),
     });
     let words =
         violation.evidence.iter().flat_map(|line| line.split(|one: char| !one.is_ascii_alphanumeric() && one != '_'));
-    let errors: BTreeSet<&str> = words
-        .filter(|word| word.contains('_') && word.chars().all(|one| one.is_ascii_uppercase() || one == '_'))
-        .collect();
+    let timeline = &report.timeline;
+    let names = timeline.topics.values().chain(timeline.coordinated.keys().map(|(_, name)| name));
+    let names: BTreeSet<&str> = names.flat_map(|name| name.split(['-', '.'])).collect();
+    let errors: BTreeSet<&str> = words.filter(|word| is_error(word) && !names.contains(word)).collect();
 
     let parts = place
         .into_iter()
@@ -124,7 +149,7 @@ pub fn kinds_of(report: &RunReport) -> BTreeMap<String, bool> {
         others.iter().copied().filter(|one| CheckInfo::find(&one.check).is_some_and(|check| check.is_loss)).collect();
     for violation in [losses, others].into_iter().filter_map(crate::cause::first_of) {
         kinds.insert(
-            format!("{}: {}", violation.check, symptom(violation)).trim_end_matches([':', ' ']).to_owned(),
+            format!("{}: {}", violation.check, symptom(report, violation)).trim_end_matches([':', ' ']).to_owned(),
             false,
         );
     }

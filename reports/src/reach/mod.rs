@@ -8,9 +8,10 @@ pub use campaign::Reach;
 pub(crate) use page::section;
 
 use crate::guests::ASSERTION;
-use broker_types::lean::LeanSet;
+use broker_types::lean::{LeanMap, LeanSet};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt::Write;
+use std::sync::LazyLock;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The part of Kafka that a signal belongs to. Corpora and shards store these numbers.
@@ -31,27 +32,58 @@ pub enum Feature {
     Application,
 }
 
-/// Each feature with its name, and with parts of the names of its marks, facts and APIs. The first match counts.
+/// Each feature with its name, and with its marks, facts and APIs. What several features share counts as replication.
 const FEATURES: [(Feature, &str, &str); 12] = [
-    (Feature::ShareGroups, "share groups", "Share share- redelivered lock-expired delivery-limit"),
-    (Feature::StreamsGroups, "streams groups", "Streams standby"),
-    (Feature::TieredStorage, "tiered storage", "Remote Offloaded Rebuilt remote- -store segment-copied"),
-    (Feature::Transactions, "transactions", "Transaction Txn Producer transaction- producer-"),
+    (
+        Feature::ShareGroups,
+        "share groups",
+        "record-redelivered lock-expired delivery-limit share-write-failed share-state-pruned ShareChanged \
+         ShareGroupChanged ShareGroupHeartbeat ShareGroupDescribe ShareFetch ShareAcknowledge \
+         InitializeShareGroupState ReadShareGroupState WriteShareGroupState DeleteShareGroupState \
+         ReadShareGroupStateSummary DescribeShareGroupOffsets AlterShareGroupOffsets DeleteShareGroupOffsets",
+    ),
+    (Feature::StreamsGroups, "streams groups", "standby-assigned StreamsGroupHeartbeat StreamsGroupDescribe"),
+    (
+        Feature::TieredStorage,
+        "tiered storage",
+        "segment-copied remote-read rebuilt-from-store RemoteSegmentChanged Offloaded LogRebuilt",
+    ),
+    (
+        Feature::Transactions,
+        "transactions",
+        "transaction-committed transaction-aborted producer-fenced TransactionMarker TransactionChanged \
+         AddPartitionsToTxn AddOffsetsToTxn EndTxn WriteTxnMarkers TxnOffsetCommit DescribeTransactions \
+         ListTransactions",
+    ),
     (
         Feature::Groups,
         "consumer groups",
-        "Group Member Coordinator Heartbeat OffsetCommit OffsetFetch OffsetDelete coordinator- rebalance offset-expired",
+        "offset-expired rebalance GroupChanged MemberChanged MemberGone OffsetCommitted GroupDeleting \
+         MemberLeaving OffsetCommit OffsetFetch JoinGroup Heartbeat LeaveGroup SyncGroup DescribeGroups \
+         ListGroups DeleteGroups OffsetDelete ConsumerGroupHeartbeat ConsumerGroupDescribe",
     ),
-    (Feature::Quorum, "metadata quorum", "Quorum Snapshot Voter quorum- controller- snapshot- voters-"),
+    (
+        Feature::Quorum,
+        "metadata quorum",
+        "controller-elected quorum-resigned snapshot-loaded snapshot-fetched voters-changed SnapshotWritten \
+         SnapshotLoaded QuorumEpoch QuorumProspective QuorumCandidate QuorumVote QuorumLeader QuorumFollower \
+         QuorumResigned QuorumDiskReplaced QuorumRejoined QuorumVoters Vote BeginQuorumEpoch EndQuorumEpoch \
+         DescribeQuorum FetchSnapshot AddRaftVoter RemoveRaftVoter UpdateRaftVoter",
+    ),
     (
         Feature::Storage,
         "logs and directories",
-        "Log Dir Segments Cleaned Expired Replica torn- log-dir log-cleaned segments- replica-",
+        "torn-tail-truncated log-dir-failed segments-expired log-cleaned replica-offline replica-moved LogLoaded \
+         LogStart SegmentsDeleted Cleaned Expired ReplicaRemoved ReplicaPlaced ReplicaOffline LogDirFailed \
+         DirectoryOffline ReplicaDamaged ReplicaFrozen AlterReplicaLogDirs DescribeLogDirs AssignReplicasToDirs",
     ),
     (
         Feature::Administration,
         "administration",
-        "Topic Config Acls Quotas Scram Feature Cluster CreatePartitions topic-",
+        "topic-deleted TopicCreated TopicDeleted FeatureChanged ConfigChanged CreateTopics DeleteTopics \
+         DescribeAcls CreateAcls DeleteAcls DescribeConfigs AlterConfigs CreatePartitions IncrementalAlterConfigs \
+         DescribeClientQuotas AlterClientQuotas DescribeUserScramCredentials AlterUserScramCredentials \
+         UpdateFeatures DescribeCluster ListConfigResources DescribeTopicPartitions",
     ),
     (Feature::Replication, "replication", ""),
     (Feature::Faults, "faults", ""),
@@ -60,11 +92,16 @@ const FEATURES: [(Feature, &str, &str); 12] = [
 ];
 
 impl Feature {
-    /// That of a mark, a fact or an API.
+    /// Returns the feature that a mark, fact or API belongs to.
     #[must_use]
     pub fn of(name: &str) -> Feature {
-        let found = FEATURES.iter().find(|(.., parts)| parts.split_whitespace().any(|part| name.contains(part)));
-        found.map_or(Feature::Replication, |(feature, ..)| *feature)
+        static BY_NAME: LazyLock<LeanMap<&str, Feature>> = LazyLock::new(|| {
+            FEATURES
+                .iter()
+                .flat_map(|(feature, _, names)| names.split_whitespace().map(|name| (name, *feature)))
+                .collect()
+        });
+        BY_NAME.get(name).copied().unwrap_or(Feature::Replication)
     }
 }
 

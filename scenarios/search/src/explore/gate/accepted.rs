@@ -60,7 +60,8 @@ impl Accepted {
 
     pub(super) fn has(&self, scenario: &str, kind: &str) -> bool {
         self.0.iter().any(|(only, own)| {
-            only.as_ref().is_none_or(|only| only == scenario) && (own == kind || own == check_of(kind))
+            let is_named = own == kind || own == check_of(kind) || reports::kinds::without_names(own) == kind;
+            is_named && only.as_ref().is_none_or(|only| only == scenario)
         })
     }
 
