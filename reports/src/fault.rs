@@ -52,6 +52,43 @@ pub(crate) fn is_operation(fault: &FaultLine) -> bool {
     OPERATIONS.contains(&fault.kind.as_str())
 }
 
+/// Whether it stops a node's process, at once or in order.
+pub(crate) fn ends_process(fault: &FaultLine) -> bool {
+    const KINDS: [&str; 13] = [
+        "crash",
+        "power-loss",
+        "wipe",
+        "shutdown",
+        "restart",
+        "rolling-restart",
+        "damage-file",
+        "reconfigure",
+        "limit-files",
+        "upgrade",
+        "rolling-upgrade",
+        "rollback",
+        "rolling-rollback",
+    ];
+    KINDS.contains(&fault.kind.as_str())
+}
+
+/// Whether its client sends nothing while it lasts.
+pub(crate) fn stops_client(fault: &FaultLine) -> bool {
+    const KINDS: [&str; 10] = [
+        "crash-client",
+        "pause-client",
+        "crash-producer",
+        "pause-producer",
+        "restart-producer",
+        "kill-command",
+        "power-off-command",
+        "restart-command",
+        "pause-command",
+        "isolate-command",
+    ];
+    KINDS.contains(&fault.kind.as_str())
+}
+
 /// Whether no packet passes the links of this fault.
 pub(crate) fn is_cut(fault: &FaultLine) -> bool {
     matches!(fault.kind.as_str(), "partition" | "isolate")

@@ -30,6 +30,16 @@ pub struct Guests {
     pub events: Vec<ServiceEvent>,
 }
 
+/// From the end of a service's process to the start of the next one.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Downtime {
+    pub host: String,
+    pub from: Duration,
+    pub to: Option<Duration>,
+    /// `None` if the process was killed.
+    pub exit_code: Option<i32>,
+}
+
 /// A line of the story.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ServiceEvent {

@@ -61,8 +61,7 @@ pub(crate) fn with_facts(timeline: &Timeline, observed: &[Observed]) -> LeanMap<
         // A producer does not wait while it stands still, or after its end.
         let waits = sends.entry(send.partition).or_default();
         for (client, stop, is_pause) in &stops {
-            let is_its =
-                || is_from_wire || timeline.context.session_name(op.session).split('#').next() == Some(*client);
+            let is_its = || is_from_wire || timeline.host_of(op.session) == *client;
             if (from..to).contains(&stop.start) && (*is_pause || op.outcome == Outcome::Unknown) && is_its() {
                 waits.push((from, stop.start, false));
                 from = if *is_pause { stop.end.min(to) } else { u64::MAX };
@@ -110,7 +109,7 @@ fn stops(timeline: &Timeline) -> Vec<(&str, Range<u64>, bool)> {
 }
 
 /// `goes_on` decides whether an outage includes a time without an open send, which follows a failed one.
-fn longest(mut sends: Vec<Wait>, goes_on: &dyn Fn(u64, u64, bool) -> bool) -> Outage {
+pub(crate) fn longest(mut sends: Vec<Wait>, goes_on: &dyn Fn(u64, u64, bool) -> bool) -> Outage {
     sends.lean_sort();
     let mut acknowledged: Vec<u64> = sends.iter().filter(|send| send.2).map(|send| send.1).collect();
     acknowledged.lean_sort();

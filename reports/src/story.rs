@@ -73,16 +73,21 @@ struct Line {
 /// The story in at most `max_lines` events, and a sentence about the recovery.
 #[must_use]
 pub fn story(timeline: &Timeline, max_lines: usize) -> Vec<String> {
+    let rows = rows(timeline, max_lines).into_iter().map(|(at, text)| format!("{at:>9}  {text}"));
+    rows.chain(recovery(timeline)).collect()
+}
+
+/// The time and the text of each event.
+pub(crate) fn rows(timeline: &Timeline, max_lines: usize) -> Vec<(String, String)> {
     let lines = lines(timeline, max_lines);
-    let kept = kept(&lines, max_lines);
-    let omitted = lines.len() - kept.len();
-    let mut story: Vec<String> =
-        kept.into_iter().map(|line| format!("{:>9}  {}", moment(line.at), text(line, timeline))).collect();
+    let mut rows: Vec<_> =
+        kept(&lines, max_lines).into_iter().map(|line| (moment(line.at), text(line, timeline))).collect();
+
+    let omitted = lines.len() - rows.len();
     if omitted > 0 {
-        story.push(format!("{:>9}  {}; -v lists all", "…", counted(omitted as u64, "more event")));
+        rows.push(("…".to_owned(), format!("{}; -v lists all", counted(omitted as u64, "more event"))));
     }
-    story.extend(recovery(timeline));
-    story
+    rows
 }
 
 /// The most important lines, in order of time.
@@ -242,7 +247,7 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
     let one = |importance, before| vec![line(importance, before, String::new())];
     match &event.what {
         What::LeaderChanged { to: None, .. } => one(Importance::Danger, "no leader is left for ".to_owned()),
-        What::LeaderChanged { to: Some(leader), leader_epoch, unclean, .. } => {
+        What::LeaderChanged { from, to: Some(leader), leader_epoch, unclean } => {
             let former = event.partition.and_then(|partition| replicas.before(partition, event.at, *leader_epoch));
             let (importance, unclean) = match unclean {
                 true if former.is_some_and(|former| {
@@ -257,6 +262,8 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
                 true => (Importance::Danger, ", in an unclean election"),
                 false => (Importance::Turn, ""),
             };
+            // A story that has the start of an outage needs its end.
+            let importance = if from.is_none() { Importance::Danger } else { importance };
             let before = format!("{} becomes leader of ", timeline.node_name(*leader));
             vec![line(importance, before, format!(", epoch {leader_epoch}{unclean}"))]
         }
@@ -364,7 +371,7 @@ fn has_restarted_since_election(resigned: &Event, timeline: &Timeline) -> bool {
 }
 
 /// When the last fault ended, and since when all replicas were in sync.
-fn recovery(timeline: &Timeline) -> Option<String> {
+pub(crate) fn recovery(timeline: &Timeline) -> Option<String> {
     let in_sync = timeline.in_sync.filter(|_| timeline.events_dropped == 0)?;
     let faults = || timeline.faults.iter().filter(|fault| !is_operation(fault));
     let lasting: Vec<String> = faults().filter(|fault| fault.to.is_none()).map(|fault| fault.target.clone()).collect();
@@ -392,7 +399,16 @@ pub fn clients(timeline: &Timeline) -> String {
         "Clients sent {sent}{}.",
         outcomes(clients.sends, if timeline.success() == "sent" { "without an error" } else { "acknowledged" })
     );
-    text.push_str(&format!(" They read {}.", counted(clients.read, "record")));
+
+    // The final reads are trial's own.
+    let finals = timeline.history.ops.iter().map(|op| match &op.kind {
+        checker::OpKind::Poll(poll) if poll.is_final => poll.records.len() as u64,
+        _ => 0,
+    });
+    let read = clients.read.saturating_sub(finals.sum());
+    if read > 0 {
+        text.push_str(&format!(" They read {}.", counted(read, "record")));
+    }
     if clients.committed + clients.aborted > 0 {
         let committed = counted(clients.committed, "transaction");
         text.push_str(&format!(" {committed} committed, and {} aborted.", number(clients.aborted)));
@@ -406,14 +422,6 @@ pub fn clients(timeline: &Timeline) -> String {
         let errors: Vec<String> =
             clients.errors.iter().map(|(name, count)| format!("{name} ({})", number(*count))).collect();
         text.push_str(&format!(" Errors: {}.", errors.join(", ")));
-    }
-    if let Some(lag) = &clients.lag {
-        let partition = timeline.partition_name(lag.partition);
-        text.push_str(&format!(
-            " Consumers were up to {} behind ({partition} at {}).",
-            seconds(lag.behind),
-            seconds(lag.at)
-        ));
     }
     text
 }

@@ -52,6 +52,9 @@ pub struct Timeline {
     /// The command, if it ran inside the simulated world.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guests: Option<crate::guests::Guests>,
+    /// When services had no process.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub downtimes: Vec<crate::guests::Downtime>,
     /// `None` if our own broker ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kafka: Option<crate::kafka::Kafka>,
@@ -250,6 +253,15 @@ impl Timeline {
     pub(crate) fn member_name(&self, session: checker::SessionId) -> String {
         let outside = self.context.outside_members.iter().find(|(other, _)| *other == session);
         outside.and_then(|(_, member)| member.host.clone()).unwrap_or_else(|| self.context.session_name(session))
+    }
+
+    /// The client that a session belongs to. Its later sessions have a number after that name.
+    pub(crate) fn host_of(&self, session: checker::SessionId) -> String {
+        let mut name = self.member_name(session);
+        if !self.context.is_from_wire {
+            name.truncate(name.find('#').unwrap_or(name.len()));
+        }
+        name
     }
 
     /// What a successful send was. With `acks=0`, no broker has acknowledged it.

@@ -51,6 +51,7 @@ cures! {
     MoreControllers "more controllers, so that a majority stays up";
     SessionTimeout "a lower session.timeout.ms";
     TransactionTimeout "a lower transaction.timeout.ms";
+    ThirdRack "a third rack, so that none has half of the controllers";
 }
 
 impl Cure {

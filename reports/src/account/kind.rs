@@ -60,6 +60,7 @@ kinds! {
     BelowMinIsr "below_min_isr_ms", Milliseconds, "below minimum ISR";
     WithoutConsumer "without_consumer_ms", Milliseconds, "without a consumer";
     BlockedReaders "blocked_readers_ms", Milliseconds, "blocked readers";
+    WithoutReads "without_reads_ms", Milliseconds, "without reads";
     Lag "lag", Records, "lag in records";
     WorstLatency "worst_latency_ms", Milliseconds, "worst latency";
     UsualLatency "usual_latency_ms", Milliseconds, "usual latency";

@@ -4,12 +4,14 @@ mod cure;
 mod kind;
 mod spread;
 mod text;
+mod why;
 
 pub use cure::Cure;
 pub use kind::Kind;
 pub(crate) use spread::Spread;
 pub use spread::{Accounts, Sample, Totals};
 pub(crate) use text::{Line, table};
+pub use why::{Link, LinkKind, Why};
 
 use checker::Subject;
 use serde::{Deserialize, Serialize};
@@ -30,6 +32,9 @@ pub struct Entry {
     pub sentence: String,
     /// The largest first. Empty if none was observed.
     pub causes: Vec<Cause>,
+    /// For a long wait: what it waited for, back to the faults.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub why: Option<Why>,
     /// The first record.
     pub record: Option<Subject>,
     /// Another entry already shows it, so the first screen leaves it out.
@@ -70,6 +75,7 @@ impl Entry {
             partitions: 0,
             sentence,
             causes: Vec::new(),
+            why: None,
             record: None,
             is_implied: false,
             moment_ms: None,
@@ -88,6 +94,11 @@ impl Entry {
     pub fn because(mut self, sentence: &str, cure: Option<&str>) -> Self {
         self.causes.push(Cause { cure: cure.map(str::to_owned), ..Cause::new(self.amount, sentence, []) });
         self
+    }
+
+    pub(crate) fn explained_by(self, why: Why, cure: Option<Cure>) -> Self {
+        let entry = self.caused_by(&why.summary(), cure);
+        Entry { why: Some(why), ..entry }
     }
 
     pub(crate) fn caused_by(mut self, sentence: &str, cures: impl IntoIterator<Item = Cure>) -> Self {
@@ -129,6 +140,8 @@ pub struct Account {
     pub(crate) doubts: Vec<(Kind, &'static str)>,
     /// False in the accounts of 7e3fd76, which lack sends, latencies, lags and readers.
     pub(crate) has_clients: bool,
+    /// False up to 0.3.0, which lacks the times without reads.
+    pub(crate) has_reads: bool,
     /// When the clients were stopped. Lags and waits count until then.
     pub traffic_end: Option<Duration>,
     /// A moment of the longest time without a leader.
@@ -148,7 +161,7 @@ impl Account {
         use Kind::*;
         let is_newer =
             kind.is_gauge() || matches!(kind, DeletedEarly | FailedSends | UnknownSends | NeverSent | BlockedReaders);
-        !self.unmeasured.contains(&kind) && (self.has_clients || !is_newer)
+        !self.unmeasured.contains(&kind) && (self.has_clients || !is_newer) && (self.has_reads || kind != WithoutReads)
     }
 
     /// Why this run cannot show that it stays below a limit on this kind.

@@ -18,7 +18,7 @@ pub(crate) struct Line<'a> {
 
 impl Entry {
     /// Its causes and their cures. Leaves out the cures in `said`, and adds the others.
-    fn why<'a>(&'a self, said: &mut Vec<&'a str>) -> String {
+    fn explanation<'a>(&'a self, said: &mut Vec<&'a str>) -> String {
         let causes = self.causes.iter().map(|cause| match self.kind {
             Kind::WithoutWrites => format!("{} {}", seconds(Duration::from_millis(cause.amount)), cause.sentence),
             _ if cause.amount < self.amount => {
@@ -29,6 +29,10 @@ impl Entry {
         let causes: Vec<String> = causes.collect();
         let is_split = self.kind == Kind::WithoutWrites && !causes.is_empty();
         let mut text = if is_split { format!("That is {}.", crate::text::list(&causes)) } else { causes.join(" ") };
+        if is_split && let Some(why) = &self.why {
+            let _ = write!(text, " {}", why.summary());
+        }
+
         let before = said.len();
         for cure in self.causes.iter().filter_map(|cause| cause.cure.as_deref()) {
             said.extend(Some(cure).filter(|cure| !said.contains(cure)));
@@ -47,7 +51,7 @@ impl Entry {
     /// The sentence with its causes and cures.
     #[must_use]
     pub fn text(&self) -> String {
-        format!("{} {}", self.sentence, self.why(&mut Vec::new())).trim_end().to_owned()
+        format!("{} {}", self.sentence, self.explanation(&mut Vec::new())).trim_end().to_owned()
     }
 }
 
@@ -69,7 +73,7 @@ impl Account {
             } else {
                 SENTENCES
             };
-            lines.extend(same.iter().take(most).map(|entry| Line { entry, why: entry.why(&mut said) }));
+            lines.extend(same.iter().take(most).map(|entry| Line { entry, why: entry.explanation(&mut said) }));
         }
         lines
     }

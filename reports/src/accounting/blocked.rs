@@ -1,17 +1,15 @@
 //! The entries about readers with `read_committed` that stood at the first record of an open transaction.
 
 use super::sends::Sends;
-use super::spans::{self, Advances, Span, length, of_op, overlap, shown_length};
-use super::{Account, Cure, Entry, Facts, Kind};
+use super::spans::{self, Advances, Span, length, of_op, shown_length};
+use super::waits::Cluster;
+use super::{Account, Entry, Kind, NOTABLE};
 use crate::Timeline;
 use crate::text::short_time;
 use broker_types::lean::LeanMap;
 use broker_types::{Offset, TopicIdPartition};
 use checker::{Isolation, Op, OpKind, Outcome, SessionId};
 use std::time::Duration;
-
-/// Coordinators look for old transactions every ten seconds, so a lower timeout need not shorten a shorter wait.
-const SHORTEST_CURED: Duration = Duration::from_secs(12);
 
 type Place = (TopicIdPartition, Offset);
 
@@ -64,7 +62,8 @@ impl<'a> Seen<'a> {
     }
 }
 
-pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) {
+pub(super) fn add(account: &mut Account, cluster: &Cluster<'_>, sends: &Sends<'_>) {
+    let Cluster { timeline, facts, .. } = *cluster;
     if !timeline.history.ops.iter().any(|op| matches!(op.kind, OpKind::Begin)) {
         return;
     }
@@ -98,17 +97,12 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sen
 
         let writer = send.map(|send| format!(", and has the transactional id {}", seen.ids[&send.session]));
         let cause = format!("It begins at offset {offset}{}.", writer.unwrap_or_default());
-        let entry = entry.caused_by(&cause, timeout_helps(timeline, span).then_some(Cure::TransactionTimeout));
+        let mut entry = entry.caused_by(&cause, None);
+        if length(span) > NOTABLE {
+            let wait = cluster.wait_for_transaction(partition, send, span);
+            entry.causes[0] = super::Cause::new(entry.amount, &cause, wait.cure_of_timer());
+            entry = entry.explained_by(wait.graph(), None);
+        }
         account.add_time(Entry { group: group.map(str::to_owned), partitions: 1, span: Some(span), ..entry });
     }
-}
-
-/// An abort needs working brokers, and it does not replace a lost marker.
-fn timeout_helps(timeline: &Timeline, wait: Span) -> bool {
-    let second_half = (wait.0 + length(wait) / 2, wait.1);
-    let mut of_nodes = timeline.faults.iter().filter(|fault| !fault.nodes.is_empty());
-    let mut losses = timeline.context.ledger.iter().flatten();
-    length(wait) > SHORTEST_CURED
-        && of_nodes.all(|fault| overlap((fault.from, fault.to.unwrap_or(Duration::MAX)), second_half).is_none())
-        && !losses.any(|entry| matches!(entry.lost, checker::Lost::Marker { .. }))
 }

@@ -15,7 +15,7 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sen
     let reads_committed = |op: &Op| matches!(&op.kind, OpKind::Poll(poll) if !poll.is_final && poll.isolation == Isolation::ReadCommitted);
 
     // These have no total, unless something was found all the same.
-    let unseen: [(bool, &[Kind], _); 6] = [
+    let unseen: [(bool, &[Kind], _); 7] = [
         (super::clocks::is_ambiguous(timeline), &[DeletedEarly], "a step or retention.bytes also deletes records"),
         (context.incomplete.is_some(), &[Lost, WrittenTwice], "the run ended before its final reads"),
         (
@@ -28,6 +28,7 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sen
             &[GivenUp, DeliveredAgain, Lag],
             "no broker reported deliveries to share groups",
         ),
+        (lacks(WithoutReads), &[WithoutReads], "no consumer read a partition that a producer wrote to"),
         (lacks(Lag), &[Lag], "no record was written while a group read its topic"),
         (lacks(WorstLatency), &[WorstLatency, UsualLatency], "no broker acknowledged a send"),
     ];

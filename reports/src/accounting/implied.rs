@@ -3,6 +3,7 @@
 use super::lag::LATE;
 use super::spans::{length, overlap};
 use super::{Entry, Kind, NOTABLE};
+use crate::account::{LinkKind, Why};
 
 pub(super) fn mark(entries: &mut [Entry]) {
     for index in 0..entries.len() {
@@ -19,12 +20,13 @@ fn implies(worse: &Entry, entry: &Entry) -> bool {
         && match (worse.kind, entry.kind) {
             // The time without writes names these among its parts.
             (WithoutWrites, WithoutLeader | BelowMinIsr) => {
-                let name = super::availability::part_name(entry.kind);
-                outside < NOTABLE && worse.causes.iter().any(|part| part.sentence == name)
+                let part = if entry.kind == WithoutLeader { LinkKind::NoLeader } else { LinkKind::BelowMinimum };
+                outside < NOTABLE && worse.why.iter().flat_map(Why::links).any(|link| link.kind == part)
             }
             (WithoutWrites, WorstLatency | BlockedReaders) => outside < NOTABLE * 2,
             (WithoutWrites, Lag) => outside < LATE,
-            (WithoutConsumer | BlockedReaders, Lag) => worse.group == entry.group && outside < LATE,
+            (WithoutWrites | WithoutLeader | WithoutConsumer | BlockedReaders, WithoutReads) => outside < NOTABLE * 2,
+            (WithoutConsumer | BlockedReaders | WithoutReads, Lag) => worse.group == entry.group && outside < LATE,
             _ => false,
         }
 }

@@ -11,7 +11,7 @@ use crate::text::{counted, seconds, short_time};
 use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::{Offset, TopicId};
 use checker::{OpKind, Outcome, ValueId};
-use std::cell::LazyCell;
+use std::cell::OnceCell;
 use std::time::Duration;
 
 /// A group keeps up while no record waits longer than this. Most clients commit every five seconds.
@@ -24,18 +24,46 @@ pub(super) struct Progress {
     pub(super) partitions: LeanMap<i32, Advances>,
 }
 
-pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) {
-    let offsets = LazyCell::new(|| read_offsets(timeline));
-
-    for ((group, topic), progress) in consumer_groups(timeline).into_iter().chain(facts.deliveries.progress()) {
-        let end = facts.end_of(timeline, topic).as_nanos() as u64;
+impl Progress {
+    /// From when to when each record waited, but at most until `end`.
+    fn waits(
+        &self,
+        timeline: &Timeline,
+        sends: &[Sent<'_>],
+        offsets: &OnceCell<LeanMap<ValueId, Offset>>,
+        end: u64,
+    ) -> Vec<(u64, u64)> {
         let wait = |(op, send): &Sent<'_>| {
-            let from = op.returned.filter(|at| op.outcome == Outcome::Ok && (progress.since..end).contains(&at.0))?.0;
-            let offset = send.offset.or_else(|| offsets.get(&send.value).copied())?;
-            let passed = progress.partitions.get(&send.partition.partition).and_then(|one| one.passed(offset));
+            let from = op.returned.filter(|at| op.outcome == Outcome::Ok && (self.since..end).contains(&at.0))?.0;
+            let offset =
+                send.offset.or_else(|| offsets.get_or_init(|| read_offsets(timeline)).get(&send.value).copied())?;
+            let passed = self.partitions.get(&send.partition.partition).and_then(|commits| commits.passed(offset));
             Some((from, passed.unwrap_or(end).clamp(from, end)))
         };
-        let waits: Vec<(u64, u64)> = sends.get(&topic).into_iter().flatten().filter_map(wait).collect();
+        sends.iter().filter_map(wait).collect()
+    }
+}
+
+/// For each consumer group, from when to when each of its records waited. The runner's records count too, because they can be
+/// the input of an application.
+pub(crate) fn backlogs(timeline: &Timeline) -> LeanMap<&str, Vec<(u64, u64)>> {
+    let sends = super::sends::by_topic_without(timeline, &[]);
+    let offsets = OnceCell::new();
+    let mut all: LeanMap<&str, Vec<_>> = LeanMap::new();
+    for ((group, topic), progress) in consumer_groups(timeline) {
+        let sends = sends.get(&topic).map_or(&[][..], Vec::as_slice);
+        all.entry(group).or_default().extend(progress.waits(timeline, sends, &offsets, u64::MAX));
+    }
+    all
+}
+
+pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) {
+    let offsets = OnceCell::new();
+    let groups = consumer_groups(timeline).into_iter().map(|group| (group, "commit"));
+    for (((group, topic), progress), goal) in groups.chain(facts.deliveries.progress().map(|group| (group, "delivery")))
+    {
+        let end = facts.end_of(timeline, topic).as_nanos() as u64;
+        let waits = progress.waits(timeline, sends.get(&topic).map_or(&[], Vec::as_slice), &offsets, end);
         let Some(&(from, to)) = waits.iter().max_by_key(|(from, to)| to - from) else { continue };
 
         let (time, name, (most, at)) = (Duration::from_nanos, timeline.topic_name(topic), peak(&waits));
@@ -48,7 +76,7 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sen
             None => String::new(),
         };
         let sentence = format!(
-            "Group {group} was up to {} of {name} behind (at {}); the longest wait of a record was {}.{outcome}",
+            "Group {group} was up to {} of {name} behind (at {}); a record waited up to {} for its {goal}.{outcome}",
             counted(most, "record"),
             seconds(time(at)),
             short_time(time(to - from)),
@@ -110,7 +138,7 @@ fn consumer_groups(timeline: &Timeline) -> LeanMap<(&str, TopicId), Progress> {
 }
 
 /// Where each record was last read. With `acks=0`, a send has no offset.
-fn read_offsets(timeline: &Timeline) -> LeanMap<ValueId, Offset> {
+pub(super) fn read_offsets(timeline: &Timeline) -> LeanMap<ValueId, Offset> {
     let polls =
         timeline.history.ops.iter().filter_map(|op| if let OpKind::Poll(poll) = &op.kind { Some(poll) } else { None });
     polls.flat_map(|poll| &poll.records).filter_map(|read| Some((read.value?, read.offset))).collect()

@@ -8,20 +8,23 @@ mod errors;
 mod implied;
 mod lag;
 mod latency;
+mod readers;
 mod records;
 mod sends;
 mod shares;
 mod spans;
 mod transactions;
+mod waits;
 
 pub use errors::Refusals;
+pub(crate) use lag::backlogs;
 pub use shares::Deliveries;
 pub use transactions::ended_without_answer;
 
 use crate::account::{Account, BrokerState, Cause, Cure, Entry, Kind};
 use crate::{Observed, RunReport, Timeline};
 use broker_types::lean::LeanSort;
-use broker_types::{NodeId, Observation, TopicId};
+use broker_types::{NodeId, Observation, TopicId, TransactionState};
 use checker::Harmed;
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -35,7 +38,16 @@ const NOTABLE: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Facts {
+    /// About brokers and partitions.
     observed: Vec<Observed>,
+    /// Elections, resignations and changes of the voters.
+    of_quorum: Vec<Observed>,
+    /// Changes of groups, removals of their members, and aborts.
+    of_coordinators: Vec<Observed>,
+    /// `request.timeout.ms` of the scenario's own clients.
+    pub request_timeouts: Vec<Duration>,
+    /// After this time without an answer, TCP ends the connections of those clients.
+    pub tcp_timeout: Option<Duration>,
     /// When a node gave up a disk that was full.
     pub full_disks: Vec<(Duration, NodeId)>,
     pub refusals: Refusals,
@@ -52,16 +64,25 @@ impl Facts {
         if let Observation::ShareChanged(fact) = fact {
             self.deliveries.observe(at, fact);
         }
-        if matches!(
-            fact,
-            Observation::PartitionChanged(_)
-                | Observation::BrokerUnfenced(_)
-                | Observation::BrokerFenced(_)
-                | Observation::LogStart(_)
-                | Observation::TopicDeleted(_)
-        ) {
-            self.observed.push(Observed { at, node, fact: fact.clone() });
-        }
+
+        use Observation as O;
+        let kept = match fact {
+            O::PartitionChanged(_) | O::LogStart(_) | O::TopicDeleted(_) => &mut self.observed,
+            O::BrokerUnfenced(_) | O::BrokerFenced(_) | O::BrokerShuttingDown(_) => &mut self.observed,
+            O::QuorumLeader(_) | O::QuorumResigned(_) | O::QuorumVoters(_) => &mut self.of_quorum,
+            O::GroupChanged(_) | O::MemberLeaving(_) | O::MemberGone(_) => &mut self.of_coordinators,
+            O::TransactionChanged(new) if new.state == TransactionState::PrepareAbort => &mut self.of_coordinators,
+            _ => return,
+        };
+        kept.push(Observed { at, node, fact: fact.clone() });
+    }
+
+    /// A broker comes once for each time that it was unfenced.
+    fn brokers(&self) -> impl Iterator<Item = NodeId> {
+        self.observed.iter().filter_map(|seen| match &seen.fact {
+            Observation::BrokerUnfenced(fact) => Some(fact.broker),
+            _ => None,
+        })
     }
 
     /// The end of the time in which clients use a topic.
@@ -84,9 +105,17 @@ impl Account {
         entries.extend(sends::entries(timeline, &sends));
         entries.extend(clocks::entries(timeline, facts, &sends));
 
-        let mut account = Account { entries, has_clients: true, traffic_end: facts.traffic_end, ..Account::default() };
-        availability::add(&mut account, timeline, facts);
-        blocked::add(&mut account, timeline, facts, &sends);
+        let mut account = Account {
+            entries,
+            has_clients: true,
+            has_reads: true,
+            traffic_end: facts.traffic_end,
+            ..Account::default()
+        };
+        let cluster = waits::Cluster::new(timeline, facts);
+        availability::add(&mut account, &cluster);
+        blocked::add(&mut account, &cluster, &sends);
+        readers::add(&mut account, &cluster, &sends);
         lag::add(&mut account, timeline, facts, &sends);
         latency::add(&mut account, timeline, &sends);
         for entries in [&mut account.entries, &mut account.ordinary] {

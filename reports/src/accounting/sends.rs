@@ -14,7 +14,11 @@ pub(super) type Sent<'a> = (&'a Op, &'a Send);
 pub(super) type Sends<'a> = LeanMap<TopicId, Vec<Sent<'a>>>;
 
 pub(super) fn by_topic(timeline: &Timeline) -> Sends<'_> {
-    let (mut all, own) = (Sends::new(), timeline.runners_sessions());
+    by_topic_without(timeline, &timeline.runners_sessions())
+}
+
+pub(super) fn by_topic_without<'a>(timeline: &'a Timeline, own: &[checker::SessionId]) -> Sends<'a> {
+    let mut all = Sends::new();
     for op in &timeline.history.ops {
         if let OpKind::Send(send) = &op.kind
             && !own.contains(&op.session)

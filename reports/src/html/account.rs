@@ -1,8 +1,8 @@
 //! The account of a run on its page.
 
 use crate::RunReport;
-use crate::account::{self, Account, BrokerState, Kind, Line};
-use crate::text::{number, seconds};
+use crate::account::{self, Account, BrokerState, Kind, Line, Link, LinkKind, Why};
+use crate::text::{moment, number, seconds};
 use broker_types::lean::LeanSort;
 use maud::{Markup, html};
 use std::time::Duration;
@@ -30,6 +30,51 @@ pub(super) fn section(report: &RunReport) -> Markup {
                 }
                 (table(&account::table(account, false)))
                 (racks(account))
+            }
+        }
+    }
+}
+
+/// For each long wait, a bar for each link of its chain.
+pub(super) fn chains(report: &RunReport) -> Markup {
+    let account = &*report.account();
+    let chains: Vec<&Why> = account.lines(false).iter().filter_map(|line| line.entry.why.as_ref()).collect();
+
+    html! {
+        @if !chains.is_empty() {
+            section #why aria-labelledby="waited" {
+                h2 #waited { "Why they waited" }
+                p.soft { "Each indented line is a cause of the line above it. Its bar shows when it held during the wait." }
+                @for why in chains {
+                    ul.chain { @for (depth, link) in why.outline() { (row_of_chain(why.wait(), link, depth)) } }
+                }
+            }
+        }
+    }
+}
+
+fn row_of_chain(wait: &Link, link: &Link, depth: usize) -> Markup {
+    /// The width of the picture, in its own units.
+    const WIDTH: u64 = 1000;
+    const THINNEST: u64 = 5;
+
+    let lasted = wait.to_ms.saturating_sub(wait.from_ms).max(1);
+    let x = |ms: u64| (ms.saturating_sub(wait.from_ms).saturating_mul(WIDTH) / lasted).min(WIDTH);
+    let width = x(link.to_ms).saturating_sub(x(link.from_ms)).max(THINNEST);
+    let look = match link.kind {
+        LinkKind::Wait => "ink",
+        LinkKind::Fault => "fault",
+        LinkKind::Unknown => "soft",
+        _ => "epoch0",
+    };
+
+    html! {
+        li {
+            div { @for _ in 0..depth { i {} } span { (link.sentence()) } }
+            a href={ "#t=" (moment(Duration::from_millis(link.from_ms))) } aria-label="Show its start" {
+                svg viewBox={ "0 0 " (WIDTH) " 1" } preserveAspectRatio="none" {
+                    rect.(look) x=(x(link.from_ms)) width=(width) height="1" {}
+                }
             }
         }
     }

@@ -44,6 +44,7 @@ pub(super) fn data(
         "columns": columns,
         "faults": faults(timeline),
         "tenures": tenures,
+        "services": services(timeline),
         "voters": voters(timeline),
         "observers": observers(timeline),
         "versions": versions(timeline),
@@ -98,6 +99,17 @@ fn tenures(timeline: &Timeline, actors: &Actors, topics: &[u128]) -> Value {
         Some(json!([group, topic, partition.partition, times.collect::<Value>()]))
     });
     rows.collect()
+}
+
+/// Each service of a system, with the times in which it had no process.
+fn services(timeline: &Timeline) -> Value {
+    let hosts = timeline.guests.iter().filter(|guests| !guests.events.is_empty()).flat_map(|guests| &guests.hosts);
+    let services = hosts.filter(|host| timeline.traffic.hosts.contains(host)).map(|host| {
+        let own = timeline.downtimes.iter().filter(|down| down.host == *host);
+        let down = own.map(|down| json!({ "from": us(down.from), "to": down.to.map(us), "code": down.exit_code }));
+        json!({ "name": host, "down": down.collect::<Value>(), "peers": timeline.traffic.called_by(host) })
+    });
+    services.collect()
 }
 
 /// Timelines of older builds lack the voters, but have their votes.

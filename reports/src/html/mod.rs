@@ -76,7 +76,7 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
             ("reproduce", &overview::reproduce(report)),
             ("life", &overview::life(report)),
             ("story", &overview::story(report)),
-            ("output", &html! { (node_logs(timeline)?) (overview::output(report)) }),
+            ("output", &html! { (account::chains(report)) (node_logs(timeline)?) (overview::output(report)) }),
             ("violations", &overview::violations(report)),
             ("checks", &overview::checks(report)),
             ("partition", &focus.as_deref().unwrap_or("no partition")),

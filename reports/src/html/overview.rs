@@ -39,7 +39,11 @@ pub(super) fn verdict(report: &RunReport) -> Markup {
         p.question { (report.question) }
         @for reason in reason.iter().chain(&limits) { p.reason { (linked(reason)) } }
         @for line in crate::cause::check_output(report) { div { code { (line) } } }
-        @if !report.timeline.application.is_empty() { p.question { (report.timeline.application.join(" ")) } }
+        @match &report.timeline.application[..] {
+            [] => {}
+            [only] => p.question { (only) },
+            [first, rest @ ..] => details.question { summary { (first) } ul { @for line in rest { li { (line) } } } },
+        }
         @for allowance in allowed {
             p.notice.allowed {
                 strong { (allowance.summary()) }
@@ -109,12 +113,8 @@ fn timed(at: &str, what: &Markup) -> Markup {
 pub(super) fn story(report: &RunReport) -> Markup {
     html! {
         ol.story #story {
-            @for line in story::story(&report.timeline, STORY) {
-                @match line.trim().split_once("  ") {
-                    Some((at, what)) => (timed(at, &linked(what.trim()))),
-                    None => li.whole { (linked(line.trim())) },
-                }
-            }
+            @for (at, what) in story::rows(&report.timeline, STORY) { (timed(&at, &linked(&what))) }
+            @if let Some(line) = story::recovery(&report.timeline) { li.whole { (linked(&line)) } }
         }
         p { (story::clients(&report.timeline)) }
     }
@@ -136,7 +136,7 @@ pub(super) fn output(report: &RunReport) -> Markup {
     html! {
         section aria-labelledby="printed" {
             h2 #printed { "What the " @if guests.events.is_empty() { "command" } @else { "services" } " printed" }
-            ol.story { @for (at, line) in lines { (timed(&moment(at), &line)) } }
+            ol.story #output { @for (at, line) in lines { (timed(&moment(at), &line)) } }
             @if guests.output_dropped > 0 {
                 p.soft { "Left out in the middle: " (counted(guests.output_dropped, "line")) ". See command.log." }
             }

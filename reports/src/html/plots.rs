@@ -1,8 +1,6 @@
 //! What clients got over time. The values come from the whole history, also if the page leaves out events.
 
 use crate::Timeline;
-use broker_types::lean::LeanMap;
-use broker_types::{GroupId, Observation, TopicIdPartition};
 use checker::{OpKind, Outcome};
 use serde::Serialize;
 use std::time::Duration;
@@ -43,52 +41,28 @@ pub(super) fn plots(timeline: &Timeline, end: Duration) -> (Duration, Vec<Plot>)
             "Produce latency (the slowest acknowledged record, at the time when it was sent; logarithmic)".to_owned();
         plots.push(Plot { title, unit: "ms", is_log: true, values });
     }
-    plots.extend(lags(timeline, step, acked.len()).into_iter().map(|(group, values)| Plot {
-        title: format!("Lag of group {group} (records between its committed offsets and the high watermarks)"),
+    plots.extend(crate::accounting::backlogs(timeline).into_iter().take(GROUPS).map(|(group, waits)| Plot {
+        title: format!("Lag of group {group} (acknowledged records that it has not committed)"),
         unit: "records",
         is_log: false,
-        values,
+        values: open_waits(&waits, step, acked.len()),
     }));
     (step, plots)
 }
 
-/// The lag of each group at the end of each slot, in the partitions that it has been assigned or has committed.
-fn lags(timeline: &Timeline, step: Duration, slots: usize) -> LeanMap<&GroupId, Vec<Option<f64>>> {
-    let mut committed: LeanMap<&GroupId, LeanMap<TopicIdPartition, i64>> = LeanMap::new();
-    let (mut starts, mut ends) = (LeanMap::new(), LeanMap::new());
-    let mut lags: LeanMap<&GroupId, Vec<Option<f64>>> = LeanMap::new();
-    let mut observed = timeline.observed.iter().peekable();
-    for slot in 0..slots {
-        while let Some(one) = observed.next_if(|one| one.at < step * (slot as u32 + 1)) {
-            match &one.fact {
-                Observation::HighWatermark(fact) if fact.role == broker_types::ReplicaRole::Leader => {
-                    ends.insert(fact.partition, fact.high_watermark.0);
-                }
-                Observation::LogStart(fact) => {
-                    let start = starts.entry(fact.partition).or_insert(0);
-                    *start = fact.log_start.0.max(*start);
-                }
-                Observation::MemberChanged(fact) => {
-                    for partition in &fact.assigned {
-                        committed.entry(&fact.group).or_default().entry(*partition).or_insert(0);
-                    }
-                }
-                Observation::OffsetCommitted(fact) => {
-                    committed.entry(&fact.group).or_default().insert(fact.partition, fact.offset.0);
-                }
-                _ => {}
-            }
-        }
-        for (group, offsets) in &committed {
-            let lag = |(partition, offset): (&TopicIdPartition, &i64)| {
-                let start = starts.get(partition).map_or(*offset, |start| *offset.max(start));
-                ends.get(partition).map_or(0, |end| end.saturating_sub(start).max(0))
-            };
-            if lags.len() < GROUPS || lags.contains_key(group) {
-                lags.entry(group).or_insert_with(|| vec![None; slots])[slot] =
-                    Some(offsets.iter().map(lag).sum::<i64>() as f64);
-            }
-        }
+/// How many waits are open at the end of each slot.
+fn open_waits(waits: &[(u64, u64)], step: Duration, slots: usize) -> Vec<Option<f64>> {
+    let slot = |at: u64| (u128::from(at) / step.as_nanos()).min(slots as u128) as usize;
+    let mut changes = vec![0_i64; slots + 1];
+    for (from, to) in waits {
+        changes[slot(*from)] += 1;
+        changes[slot(*to)] -= 1;
     }
-    lags
+
+    let mut open = 0;
+    let sums = changes[..slots].iter().map(|change| {
+        open += change;
+        Some(open as f64)
+    });
+    sums.collect()
 }

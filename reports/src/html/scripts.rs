@@ -31,7 +31,8 @@ const VIEWS: [&str; 11] = [
     include_str!("assets/views/racks.js"),
     include_str!("assets/views/views.js"),
 ];
-const REPORT: [&str; 6] = [
+const REPORT: [&str; 7] = [
+    include_str!("assets/services.js"),
     include_str!("assets/node-logs.js"),
     include_str!("assets/lanes.js"),
     include_str!("assets/messages.js"),

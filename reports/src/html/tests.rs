@@ -273,34 +273,22 @@ fn a_long_run_says_what_was_left_out() {
 
 #[test]
 fn plots_count_acknowledgements_and_follow_the_lag_of_a_group() {
-    use broker_types::observation::{HighWatermark, OffsetCommitted};
     let mut timeline = report("orders").timeline;
-    let (leader_epoch, role) = (LeaderEpoch(0), ReplicaRole::Leader);
-    let high = |end| HighWatermark {
-        partition: PARTITION,
-        leader_epoch,
-        high_watermark: Offset(end),
-        log_end: Offset(end),
-        role,
+    let commit = |offset| {
+        let offsets = vec![(PARTITION, Offset(offset))];
+        OpKind::CommitOffsets(checker::CommitOffsets {
+            group: "billing".into(),
+            offsets,
+            error: None,
+            generation: None,
+        })
     };
-    let commit = |offset| OffsetCommitted {
-        group: "billing".into(),
-        partition: PARTITION,
-        offset: Offset(offset),
-        coordinator_epoch: leader_epoch,
-        member: None,
-        epoch: 1,
-    };
-    timeline.observed = vec![
-        observed(0, 1, high(10)),
-        observed(150, 1, commit(4)),
-        observed(250, 1, high(30)),
-        observed(350, 1, commit(30)),
-    ];
+    let kinds = [(0, commit(0)), (110, sent(1, 0)), (120, sent(2, 1)), (250, commit(1)), (350, commit(2))];
+    timeline.history.ops = kinds.map(|(at, kind)| op(at, at, at, kind)).into();
     let (step, plots) = plots::plots(&timeline, ms(10_000));
     assert_eq!(step, ms(100));
     let sends =
         timeline.history.ops.iter().filter(|op| matches!(op.kind, OpKind::Send(_)) && op.outcome == Outcome::Ok);
     assert_eq!(plots[0].values.iter().flatten().sum::<f64>() / 10.0, sends.count() as f64);
-    assert_eq!(plots[2].values[..4], [None, Some(6.0), Some(26.0), Some(0.0)]);
+    assert_eq!(plots[2].values[..4], [0.0, 2.0, 1.0, 0.0].map(Some));
 }

@@ -158,7 +158,6 @@ fn clients_are_summed_up_by_outcome() {
     timeline.clients.committed = 1_311;
     timeline.clients.aborted = 14;
     timeline.clients.errors = [("OUT_OF_ORDER_SEQUENCE_NUMBER".to_owned(), 26)].into();
-    timeline.clients.lag = Some(crate::Lag { behind: at(7_418), partition: orders(0), at: at(23_169) });
     insta::assert_snapshot!(clients(&timeline));
 }
 

@@ -29,6 +29,7 @@ const TIMES: &[&str] = &[
     "below-min-isr",
     "without-consumer",
     "blocked-readers",
+    "without-reads",
     "worst-latency",
     "usual-latency",
 ];

@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 pub(super) enum Size {
     Replicas(u32),
     Controllers(u32),
+    Racks(u32),
     Disk(Bytes),
     TransactionVersion(u8),
 }
@@ -21,6 +22,7 @@ impl Size {
         Some(match key {
             "replication.factor" => number(1..=Cluster::MAX_BROKERS).map(Size::Replicas),
             "controllers" => number(0..=Cluster::MAX_CONTROLLERS).map(Size::Controllers),
+            "racks" => number(0..=Cluster::MAX_BROKERS).map(Size::Racks),
             "disk.capacity" => text.parse().map(Size::Disk).map_err(|why| format!("{key}: {why}")),
             "transaction.version" => number(0..=2).map(|level| Size::TransactionVersion(level as u8)),
             _ => return None,
@@ -45,6 +47,11 @@ impl Size {
                 return lacks_brokers.then(|| format!("the cluster gets {count} brokers, one for each replica"));
             }
             Size::Controllers(count) => cluster.controllers = count,
+            Size::Racks(count) => {
+                let unused = (cluster.racks.len() + 1..).map(|number| format!("rack-{number}"));
+                let unused = unused.filter(|name| !cluster.racks.contains(name));
+                cluster.racks = cluster.racks.iter().cloned().chain(unused).take(count as usize).collect();
+            }
             Size::Disk(size) => scenario.disk.capacity = Some(size),
             Size::TransactionVersion(level) => {
                 (cluster.transaction_version, cluster.required.transaction_version) = (level, level == 2);

@@ -77,6 +77,12 @@ impl Case<'_> {
             Cure::MoreControllers if (1..=Cluster::MAX_CONTROLLERS - 2).contains(&cluster.controllers) => {
                 format!("controllers={}", cluster.controllers + 2)
             }
+            // Nodes with both roles get controllers beside them.
+            Cure::MoreControllers if cluster.is_combined() && cluster.brokers < 3 => "controllers=3".to_owned(),
+            Cure::ThirdRack if cluster.controller_ids().count() % 2 == 1 && cluster.controllers != 1 => {
+                "racks=3".to_owned()
+            }
+            Cure::ThirdRack => "racks=3 controllers=3".to_owned(),
             _ => return None,
         })
     }

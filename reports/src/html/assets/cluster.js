@@ -167,7 +167,9 @@ export class ClusterPicture {
   }
 
   /** The links that carry messages about what is shown, and those with a fault. @param {Scene} scene */
-  #links({ brokers, controllers, links }) {
+  #links({ clients, brokers, controllers, links }) {
+    /** `undefined` unless the client is a service. @type {(client: Place, server: Place) => boolean | undefined} */
+    const calls = (client, server) => clients.find(({ name }) => name === client.name)?.peers?.includes(server.name);
     /** @type {(place: Place) => string} */
     const end = ({ column, name }) => (column === CLIENT ? CLIENTS : name);
     /** @type {(name: string) => boolean} */
@@ -181,7 +183,8 @@ export class ClusterPicture {
       );
     const all = this.places.flatMap((a, index) => this.places.slice(index + 1).map((b) => [a, b]));
     const pairs = all
-      .filter(([a, b]) => b.column !== CLIENT && b.column - a.column < 2 && a.name !== b.name)
+      .filter(([a, b]) => b.column - a.column < 2 && a.name !== b.name)
+      .filter(([a, b]) => (b.column === CLIENT ? calls(a, b) || calls(b, a) : calls(a, b) !== false))
       .map(([a, b]) => {
         const faults = links.filter(
           ({ from, to }) => (from === end(a) && to === end(b)) || (from === end(b) && to === end(a)),
@@ -189,8 +192,8 @@ export class ClusterPicture {
         const isActive = controllers.some(
           ({ name, role, process }) => name === b.name && role === 'active' && process !== 'down',
         );
-        const amongBrokers = a.column === CLIENT ? leads(b.name) : follows(a.name, b.name) || follows(b.name, a.name);
-        const isUsed = b.column === BROKER ? amongBrokers : a.column === CONTROLLER || isActive;
+        const amongBrokers = a.column === CLIENT ? (calls(a, b) ?? leads(b.name)) : follows(a.name, b.name) || follows(b.name, a.name);
+        const isUsed = b.column === BROKER ? amongBrokers : a.column === b.column || isActive;
         return { a, b, names: [end(a), end(b)], faults, isUsed };
       });
     const isFew = pairs.filter(({ faults }) => faults.length).length <= MOST_BAD_LINKS;

@@ -18,6 +18,8 @@ class Explorer {
   constructor(run, nodeLogs) {
     this.run = run;
     this.nodeLogs = nodeLogs;
+    const output = document.getElementById('output');
+    this.output = output && new Output(output);
     this.view = new TimeView(run.end);
     this.mapBack = new Background();
     this.lanesBack = new Background();
@@ -234,6 +236,7 @@ class Explorer {
         title: `Writes to ${name}. Line: waits for the answer. Tick: acknowledged (green) or failed (red).`,
         lanes: producerLanes(run, partition),
       },
+      { title: 'Services. Hatched: no process.', lanes: serviceLanes(run) },
       ...groupLanes(run),
       { title: 'Transactions. Blue: open. Green: being committed. Red: being aborted.', lanes: transactionLanes(run) },
       { title: 'Controllers. Tick: asks for votes.', lanes: quorumLanes(run) },
@@ -325,6 +328,7 @@ class Explorer {
     clearTimeout(this.settling);
     this.settling = setTimeout(() => {
       this.nodeLogs?.show(time);
+      this.output?.show(time);
       this.list.follow(this.time);
       this.link();
     }, 120);

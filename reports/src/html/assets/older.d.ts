@@ -68,6 +68,7 @@ export class Run {
   focus: string | null;
   faults: Fault[];
   tenures: Tenure[];
+  services: { name: string; peers: string[]; down: { from: number; to: number | null; code: number | null }[] }[];
   violations: { at: number }[];
   moments: Moment[];
   plots: Plot[];
@@ -122,6 +123,7 @@ export const PLAIN: string;
 export const palette: Record<'card' | 'ink' | 'soft' | 'line' | 'link', string>;
 export function readRun(page?: Document): Promise<Run>;
 export function unpack(base64: string): Promise<Uint8Array>;
+export function linkTime(hash: string): number | null;
 export function clock(time: number): string;
 export function eachEvent(
   run: Run,

@@ -12,7 +12,7 @@ import { countWhile } from './pace.js';
  * @typedef {{ partition: string, role: Role, epoch: number, log: import('./older.js').Log, lost: number[] }} Replica
  * @typedef {{ name: string, process: Process, standing: Standing, replicas: Replica[], version?: string }} Broker
  * @typedef {{ name: string, process: Process, role: string, epoch: number, isObserver: boolean, version?: string }} Controller
- * @typedef {{ name: string, process: Process, partitions: string[] }} Client
+ * @typedef {{ name: string, process: Process, partitions: string[], peers?: string[] }} Client
  * @typedef {{ partition: string, segments: import('./older.js').Segment[] }} Stored
  * @typedef {{ from: string, to: string, isCut: boolean }} BadLink
  * @typedef {{ brokers: Broker[], controllers: Controller[], clients: Client[], links: BadLink[], showsAll: boolean, store?: Stored[] }} Scene
@@ -196,6 +196,9 @@ export class Scenes {
   at(time) {
     const { run } = this;
     const { links, processes } = faultsAt(run.faults, run.nodes, time);
+    for (const { name, down } of run.services) {
+      if (down.some(({ from, to }) => from <= time && time < (to ?? Infinity))) processes.set(name, 'down');
+    }
     /** @type {(name: string) => Process} */
     const process = (name) => (this.down.at(name, time) ? 'down' : (processes.get(name) ?? 'up'));
     const observers = run.observers[countWhile(run.observers, ([at]) => at <= time) - 1]?.[1] ?? [];
@@ -227,6 +230,7 @@ export class Scenes {
           name,
           process: time < first && first > 1e6 && !processes.has(name) ? 'absent' : process(name),
           partitions: this.#owned(name, time),
+          peers: run.services.find((service) => service.name === name)?.peers,
         })),
     };
   }

@@ -1,4 +1,4 @@
-//! `trial explain`: what a check guarantees, or the life of one record in a run.
+//! `trial explain`: what a check guarantees, the life of one record in a run, or the causes of its waits.
 
 use super::recorded::{Recorded, folder_of};
 use super::{NOTHING_SELECTED, USAGE, stored, unproven};
@@ -6,7 +6,7 @@ use crate::cli::{Common, ExplainArgs, Format};
 use broker_types::Mark;
 use checker::{CHECKS, CheckInfo, Evidence, Subject};
 use reports::Step;
-use reports::account::Kind;
+use reports::account::{Entry, Kind, Why};
 use reports::text::{moment, wrapped};
 use scenarios_program::shell::{program, quote_path};
 use scenarios_runner::planted_bugs::PLANTED_BUGS;
@@ -114,7 +114,7 @@ fn check(info: &CheckInfo, common: &Common) {
     }
 }
 
-/// Prints the life of a record, or why the run proved nothing.
+/// Prints the life of a record and the causes of waits, or why the run proved nothing.
 fn record(folder: &Path, args: &ExplainArgs, common: &Common) -> Result<(), ExitCode> {
     let record = args.record.as_deref();
     let report = stored::load(folder, args.limit)?;
@@ -132,9 +132,19 @@ fn record(folder: &Path, args: &ExplainArgs, common: &Common) -> Result<(), Exit
     let account = report.account();
     let harmed = account.entries.iter().find_map(|entry| entry.record.as_ref()).filter(|_| report.reasons.is_empty());
     let first = reports::first_record(&report).or(harmed).map(ToString::to_string);
+    let waits: Vec<&Entry> = account.entries.iter().filter(|entry| record.is_none() && entry.why.is_some()).collect();
     if record.is_none() && first.is_none() && (!report.reasons.is_empty() || account.worst(Kind::Lost).is_some()) {
         // The result is not about a record, so the report has all that is known.
         super::run::print(&report, common, super::color(common));
+        print_waits(&waits, common);
+        return Ok(());
+    }
+    if first.is_none() && !waits.is_empty() {
+        match common.format {
+            Format::Json => outln!("{:#}", json!({ "waits": waits })),
+            _ => outln!("{} · seed {}", report.scenario, report.seed_text()),
+        }
+        print_waits(&waits, common);
         return Ok(());
     }
     let Some(name) = record.map(str::to_owned).or(first) else {
@@ -158,7 +168,21 @@ fn record(folder: &Path, args: &ExplainArgs, common: &Common) -> Result<(), Exit
     if steps.is_empty() {
         outln!("  no broker ever wrote a record at this offset");
     }
+    print_waits(&waits, common);
     Ok(())
+}
+
+/// Prints the whole chain of each wait. A line is a cause of the last one above it that is less indented.
+fn print_waits(waits: &[&Entry], common: &Common) {
+    if common.format == Format::Json {
+        return;
+    }
+    for entry in waits {
+        outln!("\n{}", wrapped(&entry.sentence, 0));
+        for (depth, link) in entry.why.iter().flat_map(Why::outline).skip(1) {
+            outln!("{}", wrapped(&format!("- {}", link.sentence()), 2 * depth));
+        }
+    }
 }
 
 fn step_json(step: &Step) -> Value {

@@ -113,6 +113,7 @@ pub struct BridgeMailbox {
     pub ports: BTreeMap<NodeId, u16>,
     /// The hosts of the guests. Empty unless the command runs inside the world.
     pub instances: Vec<Instance>,
+    pub downtimes: Vec<reports::guests::Downtime>,
     /// The bridge of guests, which has no ticks.
     pub bridge: Option<Waker>,
     /// In the order of their start.

@@ -63,7 +63,7 @@ pub(super) fn flow(sent: &Sent<'_>, api_key: i16) -> Option<Flow> {
 /// What the pictures of a run need to know about its scenario.
 pub fn scenery(scenario: &scenarios_file::Scenario) -> reports::scenery::Scenery {
     let (mut scenery, cluster) = (reports::scenery::Scenery::default(), &scenario.cluster);
-    scenery.racks.extend(cluster.broker_ids().filter_map(|node| Some((node, cluster.rack_of(node)?.to_owned()))));
+    scenery.racks.extend(cluster.node_ids().filter_map(|node| Some((node, cluster.rack_of(node)?.to_owned()))));
     scenery.session_ms = crate::time_limits::millis(scenario, "broker.session.timeout.ms", 9000);
     scenery.fetch_timeout_ms = crate::time_limits::millis(scenario, "controller.quorum.fetch.timeout.ms", 2000);
     scenery

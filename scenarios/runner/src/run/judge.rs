@@ -118,6 +118,10 @@ pub(super) fn judge(
     let mut view = evidence.shared.take_view();
     let mut facts = std::mem::take(&mut view.facts);
     facts.racks = scenery(scenario).racks;
+    if !evidence.context.is_from_wire {
+        facts.request_timeouts = scenario.workloads.iter().filter_map(request_timeout).collect();
+        facts.tcp_timeout = Some(super::boot::world_config(scenario, &behavior).network.give_up);
+    }
     facts.retention.extend(
         view.names.iter().filter_map(|(id, name)| Some((*id, crate::partition_rules::retention(scenario, name)?))),
     );
@@ -142,6 +146,7 @@ pub(super) fn judge(
         topics: view.names,
         application: [lines, remarks, of_nodes].concat(),
         guests: None,
+        downtimes: evidence.shared.mailbox(|mailbox| std::mem::take(&mut mailbox.downtimes)),
         kafka: None,
         former_min_isr: evidence.shared.settings(|settings| std::mem::take(&mut settings.former_min_isr)),
         voters: scenario.cluster.controller_ids().collect(),
@@ -165,6 +170,18 @@ pub(super) fn judge(
     }
     software.name_known_bugs(report, &evidence.shared.signs(), &layout);
     super::limits::judge(report, &scenario.expect.at_most);
+}
+
+fn request_timeout(workload: &Workload) -> Option<Duration> {
+    let given = match workload {
+        Workload::Produce(clients) => clients.request_timeout,
+        Workload::Consume(clients) => clients.fetching.request_timeout,
+        Workload::Transform(clients) => clients.request_timeout,
+        Workload::Transfer(clients) => clients.request_timeout,
+        Workload::ListAppend(clients) => clients.request_timeout,
+        _ => return None,
+    };
+    Some(given.map_or(Duration::from_secs(30), |timeout| timeout.0))
 }
 
 fn without_upgrade(scenario: &Scenario) -> Option<String> {

@@ -9,6 +9,7 @@ export const RACKS = {
   legend: [
     ['e2 full', '', 'a partition at its leader'],
     ['e1', '', 'a replica is missing in its ISR'],
+    ['bad', '…', 'waits for a member of its ISR that is away'],
     ['bad full', '!', 'no working leader'],
   ],
   prepare(run) {
@@ -34,9 +35,12 @@ export const RACKS = {
       },
     );
     const racks = new Map(run.nodes.map(({ id, name }) => [name, run.scenery.racks[id] ?? '']));
-    return (time, { brokers, links }) => {
+    return (time, { brokers, controllers, links }) => {
       const partitions = [...stateAt(time)];
       let offline = 0;
+      const away = brokers.filter(({ process }) => process !== 'up').map(({ name }) => name);
+      /** @type {(event: number) => boolean} */
+      const waits = (event) => run.list(event, 'isr').some((id) => away.includes(run.actors[run.nodeIndex.get(id) ?? -1]));
       /** @type {(broker: import('../scene.js').Broker) => HTMLElement} */
       const broker = ({ name, process, standing }) => {
         const isCut = links.some(
@@ -46,27 +50,31 @@ export const RACKS = {
         const tiles = partitions
           .filter(([, one]) => one.leader === name)
           .map(([index, { event }]) => {
-            const look =
-              trouble || run.get(event, 'leader') < 0
-                ? 'bad full'
-                : run.get(event, 'isr') < run.get(event, 'replicas')
-                  ? 'e1'
-                  : 'e2 full';
-            return tile(look, look === 'bad full' ? '!' : '', run.partitions[index].name);
+            const title = run.partitions[index].name;
+            if (trouble || run.get(event, 'leader') < 0) return tile('bad full', '!', title);
+            if (waits(event)) return tile('bad', '…', title);
+            return tile(run.get(event, 'isr') < run.get(event, 'replicas') ? 'e1' : 'e2 full', '', title);
           });
-        const lost = tiles.filter((one) => one.textContent).length;
+        const lost = tiles.filter((one) => one.textContent === '!').length;
         offline += lost;
         const title = [name, trouble || standing, lost ? `${lost} offline` : `leads ${tiles.length}`]
           .filter(Boolean)
           .join(' · ');
         return box(`node ${trouble && 'down'}`, box('name', title), box('tiles small', ...atMost(tiles, 80)));
       };
-      const columns = [...new Set(brokers.map(({ name }) => racks.get(name) ?? ''))].sort(byName).flatMap((rack) => {
+      const voters = controllers.filter(({ isObserver }) => !isObserver);
+      /** @type {(voter: import('../scene.js').Controller) => HTMLElement} */
+      const voter = ({ name, process, role }) =>
+        process === 'up' ? box('node', box('name', `${name} · ${role}`)) : box('node down', box('name', `${name} · ${process}`));
+      const up = voters.filter(({ process }) => process === 'up').length;
+      const quorum = up * 2 > voters.length ? '' : ` No majority: ${up} of ${counted(voters.length, 'voter')} up.`;
+      const columns = [...new Set([...brokers, ...voters].map(({ name }) => racks.get(name) ?? ''))].sort(byName).flatMap((rack) => {
         const own = brokers.filter(({ name }) => racks.get(name) === rack).map(broker);
+        own.push(...voters.filter(({ name }) => rack && racks.get(name) === rack).map(voter));
         return rack ? [box('rack', box('name', `rack ${rack}`), ...own)] : own;
       });
       return {
-        headline: `${offline} of ${counted(partitions.length, 'partition')} without a working leader.`,
+        headline: `${offline} of ${counted(partitions.length, 'partition')} without a working leader.${quorum}`,
         body: [box('nodes', ...columns)],
       };
     };

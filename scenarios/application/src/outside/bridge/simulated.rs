@@ -157,7 +157,30 @@ impl Driver<'_> {
         }
     }
 
+    /// Begins a service's time without a process, or ends it if there is no `exit`.
+    fn note_process(&self, instance: usize, exit: Option<&Exit>) {
+        let member = &self.application.members[instance];
+        if member.service.is_none() || self.bridge.around.outside.activity().notices.is_over {
+            return;
+        }
+
+        let at = self.now.since(START);
+        self.bridge.around.scene.shared.mailbox(|mailbox| {
+            let all = &mut mailbox.downtimes;
+            let open = all.iter().rposition(|down| down.host == member.name && down.to.is_none());
+            match (open, exit) {
+                (Some(open), None) => all[open].to = Some(at),
+                (None, Some(exit)) if all.len() < MAX_EVENTS => {
+                    let exit_code = if let Exit::Code(code) = exit { Some(*code) } else { None };
+                    all.push(reports::guests::Downtime { host: member.name.clone(), from: at, to: None, exit_code });
+                }
+                _ => {}
+            }
+        });
+    }
+
     fn exited(&mut self, instance: usize, exit: Exit) {
+        self.note_process(instance, Some(&exit));
         let member = &self.application.members[instance];
         if let Exit::Code(code) = exit {
             self.note(instance, &format!("exits with code {code}"), code == 0);
@@ -186,6 +209,7 @@ impl Driver<'_> {
                 links.extract_if(|_, link| link.instance == instance).for_each(|(_, link)| link.close(around));
             }
             Arrival::Started { instance, is_first } => {
+                self.note_process(instance, None);
                 self.note(instance, if is_first { "starts" } else { "starts again" }, is_first);
             }
             Arrival::Listens(instance, port) => {

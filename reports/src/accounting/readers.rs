@@ -1,0 +1,130 @@
+//! The entries about readers that got nothing, although their partition had acknowledged records for them.
+
+use super::sends::Sends;
+use super::spans::{self, Advances, Span, length, shown_length};
+use super::waits::Cluster;
+use super::{Account, Entry, Kind, NOTABLE};
+use crate::text::short_time;
+use crate::{Timeline, outages};
+use broker_types::TopicIdPartition;
+use broker_types::lean::{LeanMap, LeanSet};
+use checker::{OpKind, Outcome, SessionId};
+
+/// A group, or a consumer without one.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Reader<'a> {
+    Group(&'a str),
+    Client(String),
+}
+
+/// How one reader moved through one partition. Times are nanoseconds.
+struct Progress {
+    first_poll: u64,
+    last_poll: u64,
+    positions: Advances,
+}
+
+pub(super) fn add(account: &mut Account, cluster: &Cluster<'_>, sends: &Sends<'_>) {
+    let Cluster { timeline, facts, .. } = *cluster;
+    let readers = readers(timeline);
+    let all = progress(timeline, &readers);
+    if all.is_empty() {
+        return;
+    }
+
+    let mut acknowledged: LeanMap<TopicIdPartition, Vec<_>> = LeanMap::new();
+    let offsets = std::cell::LazyCell::new(|| super::lag::read_offsets(timeline));
+    for (op, send) in sends.values().flatten().filter(|(op, _)| op.outcome == Outcome::Ok) {
+        let offset = send.offset.or_else(|| offsets.get(&send.value).copied());
+        acknowledged.entry(send.partition).or_default().extend(op.returned.zip(offset));
+    }
+
+    let mut longest: LeanMap<_, (Span, TopicIdPartition, &Reader<'_>)> = LeanMap::new();
+    for ((id, reader), progress) in all {
+        let Some(records) = acknowledged.get(&id) else { continue };
+        // An application may end because its work is done.
+        let end = if timeline.context.is_from_wire {
+            progress.last_poll
+        } else {
+            facts.end_of(timeline, id.topic).as_nanos() as u64
+        };
+        let waits = records
+            .iter()
+            .filter(|(at, _)| (progress.first_poll..end).contains(&at.0))
+            .map(|(at, offset)| (at.0, progress.positions.passed(*offset).unwrap_or(end).clamp(at.0, end), true));
+        let outage = outages::longest(waits.filter(|(from, to, _)| from < to).collect(), &|_, _, _| false);
+
+        let group = if let Reader::Group(group) = reader { Some(*group) } else { None };
+        let wait = ((outage.from, outage.to), id, reader);
+        let known = longest.entry((id.topic, group)).or_insert(wait);
+        if length(wait.0) > length(known.0) {
+            *known = wait;
+        }
+    }
+
+    for ((topic, group), (span, id, reader)) in longest {
+        let who = match reader {
+            Reader::Group(group) => format!("Group {group}"),
+            Reader::Client(name) => format!("The consumer {name}"),
+        };
+        let lasted = shown_length(span);
+        let sentence = format!(
+            "{who} got no records of {} for {} ({}), although acknowledged ones waited.",
+            timeline.partition_name(id),
+            short_time(lasted),
+            spans::text(span)
+        );
+        let entry =
+            Entry::new(Kind::WithoutReads, Some(&timeline.topic_name(topic)), lasted.as_millis() as u64, sentence);
+        let mut entry = Entry { group: group.map(str::to_owned), partitions: 1, span: Some(span), ..entry };
+        if length(span) > NOTABLE {
+            entry = entry.explained_by(cluster.wait_of_readers(id, group, span).graph(), None);
+        }
+        account.add_time(entry);
+    }
+}
+
+/// The reader of each session that polls for the user. A producer's own reads, and those of the runner, wait for nothing.
+fn readers(timeline: &Timeline) -> LeanMap<SessionId, Reader<'_>> {
+    let mut readers = LeanMap::new();
+    let mut polling = LeanSet::new();
+    let mut writing = LeanSet::new();
+    for op in &timeline.history.ops {
+        match &op.kind {
+            OpKind::Assign(assign) => _ = readers.insert(op.session, Reader::Group(&assign.group)),
+            OpKind::Poll(poll) if !poll.is_final => _ = polling.insert(op.session),
+            OpKind::Send(_) if !timeline.context.is_from_wire => _ = writing.insert(op.session),
+            _ => {}
+        }
+    }
+
+    let excluded = writing.into_iter().chain(timeline.runners_sessions());
+    let excluded: LeanSet<String> = excluded.map(|session| timeline.host_of(session)).collect();
+    for session in polling {
+        let host = timeline.host_of(session);
+        if !excluded.contains(&host) {
+            readers.entry(session).or_insert(Reader::Client(host));
+        }
+    }
+    readers
+}
+
+fn progress<'a>(
+    timeline: &Timeline,
+    readers: &'a LeanMap<SessionId, Reader<'a>>,
+) -> LeanMap<(TopicIdPartition, &'a Reader<'a>), Progress> {
+    let mut all = LeanMap::new();
+    for op in &timeline.history.ops {
+        if let OpKind::Poll(poll) = &op.kind
+            && !poll.is_final
+            && let Some(reader) = readers.get(&op.session)
+        {
+            let at = op.returned.unwrap_or(op.invoked).0;
+            let new = || Progress { first_poll: op.invoked.0, last_poll: at, positions: Advances::default() };
+            let progress = all.entry((poll.partition, reader)).or_insert_with(new);
+            progress.last_poll = at;
+            progress.positions.add(at, poll.next_position);
+        }
+    }
+    all
+}

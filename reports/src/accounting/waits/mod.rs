@@ -1,0 +1,174 @@
+//! The model of waits: who waited, for what, and which event or timer ended the wait.
+//!
+//! [`Cluster`] has the states of partitions and nodes over time. A [`Reason`] is one such state that stood in a client's way, with the
+//! reasons for it, down to faults. The times of the account, its causes and its cures are all read from these.
+
+mod clients;
+mod cluster;
+mod cures;
+mod groups;
+mod partitions;
+mod quorum;
+
+pub(super) use cluster::Cluster;
+
+use super::spans::{Span, joined, length};
+use crate::account::{Link, LinkKind, Why};
+use broker_types::lean::LeanSort;
+use std::time::Duration;
+
+/// A client needs up to this long to notice that what it has waited for works again.
+const BACKOFF: Duration = Duration::from_millis(1500);
+/// Events that are this close belong together.
+const INSTANT: Duration = Duration::from_millis(100);
+/// The graph has the longest causes of each link, up to this many.
+const MOST_CAUSES: usize = 24;
+
+/// A fact that held for some time, and its causes.
+#[derive(Clone, PartialEq)]
+pub(super) struct Reason {
+    kind: LinkKind,
+    span: Span,
+    text: String,
+    end: Option<End>,
+    step: Option<usize>,
+    because: Vec<Reason>,
+}
+
+/// The event with which a reason has ceased.
+#[derive(Clone, PartialEq)]
+struct End {
+    text: String,
+    timer: Option<Timer>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Timer {
+    BrokerSession,
+    ReplicaLag,
+    Request,
+    Tcp,
+    MemberSession,
+    Transaction,
+}
+
+impl Timer {
+    fn key(self) -> &'static str {
+        match self {
+            Timer::BrokerSession => "broker.session.timeout.ms",
+            Timer::ReplicaLag => "replica.lag.time.max.ms",
+            Timer::Request => "request.timeout.ms",
+            Timer::Tcp => "tcp-timeout",
+            Timer::MemberSession => "session.timeout.ms",
+            Timer::Transaction => "transaction.timeout.ms",
+        }
+    }
+
+    fn ends(self, text: impl Into<String>) -> End {
+        End { text: text.into(), timer: Some(self) }
+    }
+}
+
+impl End {
+    fn event(text: impl Into<String>) -> End {
+        End { text: text.into(), timer: None }
+    }
+}
+
+impl Reason {
+    fn new(kind: LinkKind, span: Span, text: impl Into<String>, because: Vec<Reason>) -> Self {
+        Reason { kind, span, text: text.into(), end: None, step: None, because }
+    }
+
+    /// A wait whose causes are still to be found.
+    fn wait(span: Span, text: String) -> Self {
+        Reason::new(LinkKind::Wait, span, text, Vec::new())
+    }
+
+    /// The times that no cause covers, unless a client's backoff explains them.
+    fn open_times(&self) -> Vec<Span> {
+        let mut open = Vec::new();
+        let mut from = self.span.0;
+        for covered in joined(self.because.iter().map(|cause| cause.span).collect()) {
+            open.push((from, covered.0));
+            from = covered.1;
+        }
+        open.push((from, self.span.1));
+        open.retain(|span| length(*span) > BACKOFF || *span == self.span);
+        open
+    }
+
+    /// Looks for further causes, but only where none is known yet.
+    fn explain_rest(&mut self, find: &dyn Fn(Span) -> Vec<Reason>) {
+        let found: Vec<Reason> = self.open_times().into_iter().flat_map(find).collect();
+        self.because.extend(found);
+    }
+
+    /// Takes the end of the last cause, if nothing else has ended about then. Otherwise it is open which of them was decisive.
+    fn end_with_last_cause(&mut self) {
+        let last = self.because.iter().filter(|cause| cause.span.1 + BACKOFF >= self.span.1);
+        let Some(end) = last.clone().max_by_key(|cause| cause.span.1).and_then(|cause| cause.end.clone()) else {
+            return;
+        };
+        if last.filter_map(|cause| cause.end.as_ref()).all(|other| other.timer == end.timer) {
+            self.end = Some(end);
+        }
+    }
+
+    fn finished(mut self) -> Self {
+        self.explain_rest(&|span| vec![Reason::new(LinkKind::Unknown, span, "the run shows no cause", Vec::new())]);
+        self.end_with_last_cause();
+        self
+    }
+
+    /// One reason for each stretch of time that `causes` cover.
+    fn grouped(kind: LinkKind, text: &str, causes: &[Reason]) -> Vec<Reason> {
+        let stretches = joined(causes.iter().map(|cause| cause.span).collect()).into_iter().map(|span| {
+            let own = causes.iter().filter(|cause| span.0 <= cause.span.0 && cause.span.1 <= span.1);
+            let mut reason = Reason::new(kind, span, text, own.cloned().collect());
+            reason.end_with_last_cause();
+            reason
+        });
+        stretches.collect()
+    }
+
+    fn timer(&self) -> Option<Timer> {
+        self.end.as_ref()?.timer
+    }
+
+    /// The times of its direct causes of this kind.
+    pub(super) fn times_of(&self, kind: LinkKind) -> Vec<Span> {
+        joined(self.because.iter().filter(|cause| cause.kind == kind).map(|cause| cause.span).collect())
+    }
+
+    pub(super) fn graph(&self) -> Why {
+        let mut why = Why::new(self.link());
+        self.add_causes(&mut why, 0);
+        why
+    }
+
+    fn add_causes(&self, why: &mut Why, position: usize) {
+        let mut causes: Vec<&Reason> = self.because.iter().collect();
+        causes.lean_sort_by_key(|cause| std::cmp::Reverse(length(cause.span)));
+        causes.truncate(MOST_CAUSES);
+        causes.lean_sort_by_key(|cause| cause.span.0);
+        causes.dedup();
+
+        for cause in causes {
+            let own = why.add(position, cause.link());
+            cause.add_causes(why, own);
+        }
+    }
+
+    fn link(&self) -> Link {
+        Link {
+            kind: self.kind,
+            text: self.text.clone(),
+            from_ms: self.span.0.as_millis() as u64,
+            to_ms: self.span.1.as_millis() as u64,
+            end: self.end.as_ref().map(|end| end.text.clone()),
+            timer: self.timer().map(|timer| timer.key().to_owned()),
+            step: self.step,
+        }
+    }
+}
