@@ -49,7 +49,7 @@ pub(crate) const VARIANT: &str = "variant";
 /// The share of mixed draws with at most one fault, in percent. Each further fault would start the judge's time limits again.
 const CALM_CHANCE: u64 = 15;
 /// The budget of a draw. docs/SWARM.md compares it with the usual work.
-const MAX_WORK: u64 = 400_000;
+const MAX_WORK: u64 = 300_000;
 /// The distance between the corners of two turns: a prime, so that they reach all, and neighbors have other themes.
 const STRIDE: usize = 1009;
 

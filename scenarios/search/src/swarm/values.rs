@@ -91,7 +91,14 @@ impl<'a> Values<'a> {
             ("config", _) => Value::try_from(settings::of_topic(dice, self.safety)).ok()?,
             // Half of it is for connections, of which a draw can have a hundred.
             ("limit", _) => dice.of([224, 256, 512]).into(),
-            ("quota", _) => format!("{}B/s", dice.spread(400, 4000)).into(),
+            ("quota", _) => {
+                // With less than two records in a second, the members need an hour for their topic.
+                let largest = scenario.workloads.iter().map(|workload| match workload {
+                    scenarios_file::Workload::Produce(producers) => producers.value_bytes.max.0,
+                    _ => 0,
+                });
+                format!("{}B/s", dice.spread(400, 4000).max(2 * largest.max().unwrap_or(0))).into()
+            }
             ("ppm", _) => (dice.spread(100, 20_000) as i64 * dice.of([1, 1, -1])).into(),
             ("groups", "array") => {
                 let mut side = vec![self.target(), targets::side(self.scenario, self.dice).to_string()];
