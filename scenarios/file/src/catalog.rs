@@ -278,6 +278,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/last-subscriber-leaves",
     "regressions/late-copy-of-refused-proposal",
     "regressions/late-fetch-response",
+    "regressions/late-marker-in-next-transaction",
     "regressions/late-marker-of-old-client",
     "regressions/late-registration",
     "regressions/leader-assigns-twice",
