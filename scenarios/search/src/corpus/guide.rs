@@ -7,8 +7,7 @@ use super::folder::Corpus;
 use super::pool::Entry;
 use crate::explore::{Plan, Record, seed_of};
 use crate::swarm::Dice;
-use broker_types::Mark;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use reports::reach::{Feature, Signal, Signals};
 use scenarios_file::{ClientKind, Scenario};
 use std::io;
@@ -25,8 +24,7 @@ pub(crate) enum Choice {
     Blind(u64),
     /// The starting point with this number, counted in the same way.
     Start(u64),
-    /// With the rarest marks of the entry.
-    Vary(Arc<Entry>, Vec<Mark>),
+    Vary(Arc<Entry>),
 }
 
 pub struct Guide {
@@ -159,13 +157,7 @@ impl State {
         for (signal, _) in best.iter().filter(|(_, best)| best.id == entry.id) {
             *counts.entry(*signal).or_default() += 1;
         }
-
-        let mut marks = Vec::from_iter(
-            Mark::ALL.iter().copied().filter(|mark| entry.signals.contains(Signal::of_mark(mark.name()))),
-        );
-        marks.lean_sort_by_key(|mark| counts.get(&Signal::of_mark(mark.name())).copied());
-        marks.truncate(3);
-        Some(Choice::Vary(entry, marks))
+        Some(Choice::Vary(entry))
     }
 }
 

@@ -105,7 +105,9 @@ impl Search {
             Mode::Confirm(entries) => swarm::without_story(&entries[(k % entries.len() as u64) as usize].scenario()),
             Mode::Learn { guide, written, catalog } => match guide.choose(k) {
                 Choice::Blind(_) => return None,
-                Choice::Vary(entry, marks) => swarm::vary(&entry.scenario(), &marks, seed),
+                // Blind draws find more in the same time, so they also get each second turn of the variants.
+                Choice::Vary(_) if k / self.plan.shard.1 % 6 == 5 => return None,
+                Choice::Vary(entry) => swarm::vary(&entry.scenario(), seed),
                 Choice::Start(nth) if let Some(own) = written.get(nth as usize) => {
                     return Some(own.spec(seed, self.plan.bug));
                 }

@@ -94,7 +94,7 @@ fn parents(jobs: usize, runs: u64) -> BTreeMap<u64, String> {
     let guide = Guide::new(Corpus::open(None, "swarm").unwrap(), &plan((0, 1)));
     let run = move |k: u64| {
         let parent = match guide.choose(k) {
-            Choice::Vary(entry, _) => entry.scenario().name,
+            Choice::Vary(entry) => entry.scenario().name,
             Choice::Blind(_) => "blind".to_owned(),
             Choice::Start(_) => "start".to_owned(),
         };

@@ -211,7 +211,7 @@ impl Source for Draws {
             return hunter.spec(seed, Vec::new());
         }
         let turn = match hunter.guide.as_ref().map(|guide| guide.choose(k)) {
-            Some(Choice::Vary(entry, _)) => return hunter.spec(seed, self.vary(entry.scenario().steps, seed)),
+            Some(Choice::Vary(entry)) => return hunter.spec(seed, self.vary(entry.scenario().steps, seed)),
             Some(Choice::Blind(nth)) => nth.saturating_sub(1),
             // A hunt has no starting points.
             Some(Choice::Start(_)) => seed >> 32,

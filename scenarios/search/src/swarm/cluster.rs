@@ -48,7 +48,7 @@ pub(super) fn topic(name: &str, cluster: &Cluster, dice: &mut Dice, safety: Safe
 }
 
 /// A slow network keeps requests in flight, so that faults hit them even at a low rate.
-pub(super) fn network(dice: &mut Dice) -> Network {
+fn network(dice: &mut Dice) -> Network {
     let mut network = Network::default();
     if dice.percent(60) {
         network.latency = DurationRange::from_millis(1, dice.spread(4, 60));
@@ -62,7 +62,7 @@ pub(super) fn network(dice: &mut Dice) -> Network {
     network
 }
 
-pub(super) fn disk(dice: &mut Dice) -> Disk {
+fn disk(dice: &mut Dice) -> Disk {
     let mut disk = Disk::default();
     if dice.percent(40) {
         disk.sync_latency = DurationRange::from_millis(1, dice.spread(4, 40));

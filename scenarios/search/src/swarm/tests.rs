@@ -139,8 +139,7 @@ fn each_theme_is_drawn_with_its_workloads() {
 #[test]
 fn variants_of_variants_are_valid_files_within_the_safety_of_their_draw() {
     for (seed, draw) in (0..30).zip(DRAWS.iter()) {
-        let varied =
-            (0..8).fold(draw.clone(), |parent, depth| vary(&parent, broker_types::Mark::ALL, seed * 8 + depth));
+        let varied = (0..8).fold(draw.clone(), |parent, depth| vary(&parent, seed * 8 + depth));
         assert_eq!(varied.to_toml().parse::<Scenario>().unwrap(), varied);
         assert_eq!(varied.expect, draw.expect);
 

@@ -2,9 +2,8 @@
 
 use super::dice::Dice;
 use super::safety::{DESTROY_DISKS, Safety};
-use super::{cluster, faults, grammar, workloads};
-use broker_types::Mark;
-use scenarios_file::{Action, Allowed, Scenario, Trigger, Workload};
+use super::{faults, grammar};
+use scenarios_file::{Action, Allowed, Scenario, Trigger};
 
 /// Faults that keep a draw within its safety, whatever else it has.
 const PLAIN: [&str; 12] = [
@@ -23,9 +22,11 @@ const PLAIN: [&str; 12] = [
 ];
 /// Variants of variants do not grow beyond this number of steps.
 const MAX_STEPS: usize = 40;
+/// The budget of a variant of a written scenario, which can have more traffic than any draw.
+const WRITTEN_WORK: u64 = 5 * super::MAX_WORK;
 
-/// `marks` are rare ones that a run of `parent` has reached.
-pub(crate) fn vary(parent: &Scenario, marks: &[Mark], seed: u64) -> Scenario {
+/// Adds, moves or removes up to three faults.
+pub(crate) fn vary(parent: &Scenario, seed: u64) -> Scenario {
     let (dice, mut scenario) = (&mut Dice::new(seed, "variant"), without_story(parent));
     let safety = Safety::of(parent);
     scenario.run.seed = Some(seed);
@@ -33,14 +34,10 @@ pub(crate) fn vary(parent: &Scenario, marks: &[Mark], seed: u64) -> Scenario {
     let changes = if safety.is_some() || is_robust(parent) { dice.of([0, 1, 1, 2, 3]) } else { 0 };
     let safety = safety.unwrap_or(Safety::KeptPages);
     for _ in 0..changes {
-        match dice.between(1, 10) {
-            ..=4 if scenario.steps.len() < MAX_STEPS => add_fault(&mut scenario, marks, dice, safety),
+        match dice.between(1, 7) {
+            ..=4 if scenario.steps.len() < MAX_STEPS => add_fault(&mut scenario, dice, safety),
             ..=6 => move_fault(&mut scenario, dice),
-            7 => plain_step(&scenario, dice).into_iter().for_each(|index| _ = scenario.steps.remove(index)),
-            8 => scenario.network.latency = cluster::network(dice).latency,
-            9 => scenario.disk.sync_latency = cluster::disk(dice).sync_latency,
-            _ if scenario.workloads.iter().any(|one| matches!(one, Workload::Query(_))) => {}
-            _ => workloads::add_one(&mut scenario, "query", Vec::new(), dice, safety),
+            _ => plain_step(&scenario, dice).into_iter().for_each(|index| _ = scenario.steps.remove(index)),
         }
     }
     faults::drop_idle_nemeses(&mut scenario);
@@ -54,6 +51,7 @@ pub(crate) fn without_story(written: &Scenario) -> Scenario {
         (scenario.expect, scenario.tags) = Default::default();
         scenario.steps.iter_mut().for_each(|step| step.required = false);
         super::expect(&mut scenario, Allowed::Counted);
+        scenario.run.max_work = Some(WRITTEN_WORK);
     }
     scenario
 }
@@ -69,11 +67,8 @@ fn is_robust(scenario: &Scenario) -> bool {
         && !scenario.topics.is_empty()
 }
 
-fn add_fault(scenario: &mut Scenario, marks: &[Mark], dice: &mut Dice, safety: Safety) {
-    let trigger = match dice.pick(marks).filter(|_| dice.percent(60)) {
-        Some(mark) => format!("on = {{ event = '{mark}', nth = {} }}", dice.of([1, 1, 2, 3])),
-        None => faults::trigger(scenario, dice),
-    };
+fn add_fault(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
+    let trigger = faults::trigger(scenario, dice);
     faults::add_fault(
         scenario,
         grammar::step(dice.of(PLAIN)),
