@@ -30,7 +30,7 @@ pub struct Guests {
     pub events: Vec<ServiceEvent>,
 }
 
-/// From the end of a service's process to the start of the next one.
+/// The time before a service's first process, or between two of them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Downtime {
     pub host: String,

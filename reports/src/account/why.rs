@@ -152,11 +152,14 @@ impl Why {
         lines
     }
 
-    /// From the wait on, each time the cause that lasted longest. It ends before the faults.
+    /// From the wait on, each time the first of the causes that lasted about longest. It ends before the faults.
     fn main_chain(&self) -> Vec<usize> {
         let next = |position: &usize| {
             let is_state = |cause: &usize| !matches!(self.link(*cause).kind, LinkKind::Fault | LinkKind::Unknown);
-            self.causes(*position).into_iter().filter(is_state).min_by_key(|cause| Reverse(self.link(*cause).millis()))
+            self.causes(*position)
+                .into_iter()
+                .filter(is_state)
+                .min_by_key(|cause| Reverse(self.link(*cause).millis() / 500))
         };
         std::iter::successors(Some(Self::WAIT), next).skip(1).collect()
     }

@@ -92,16 +92,16 @@ pub(super) fn add(account: &mut Account, cluster: &Cluster<'_>, sends: &Sends<'_
             short_time(lasted),
             spans::text(span)
         );
-        let entry =
+        let mut entry =
             Entry::new(Kind::BlockedReaders, Some(&timeline.topic_name(topic)), lasted.as_millis() as u64, sentence);
 
         let writer = send.map(|send| format!(", and has the transactional id {}", seen.ids[&send.session]));
         let cause = format!("It begins at offset {offset}{}.", writer.unwrap_or_default());
-        let mut entry = entry.caused_by(&cause, None);
         if length(span) > NOTABLE {
             let wait = cluster.wait_for_transaction(partition, send, span);
-            entry.causes[0] = super::Cause::new(entry.amount, &cause, wait.cure_of_timer());
-            entry = entry.explained_by(wait.graph(), None);
+            let why = wait.graph();
+            entry = entry.caused_by(&format!("{cause} {}", why.summary()), wait.cure_of_timer());
+            entry.why = Some(why);
         }
         account.add_time(Entry { group: group.map(str::to_owned), partitions: 1, span: Some(span), ..entry });
     }

@@ -44,15 +44,20 @@ impl Progress {
     }
 }
 
-/// For each consumer group, from when to when each of its records waited. The runner's records count too, because they can be
-/// the input of an application.
+/// For each consumer group, from when to when each of its records waited. The runner's records and those from before
+/// the group's start count too, because they can be the input of an application.
 pub(crate) fn backlogs(timeline: &Timeline) -> LeanMap<&str, Vec<(u64, u64)>> {
     let sends = super::sends::by_topic_without(timeline, &[]);
     let offsets = OnceCell::new();
     let mut all: LeanMap<&str, Vec<_>> = LeanMap::new();
     for ((group, topic), progress) in consumer_groups(timeline) {
         let sends = sends.get(&topic).map_or(&[][..], Vec::as_slice);
-        all.entry(group).or_default().extend(progress.waits(timeline, sends, &offsets, u64::MAX));
+        all.entry(group).or_default().extend(Progress { since: 0, ..progress }.waits(
+            timeline,
+            sends,
+            &offsets,
+            u64::MAX,
+        ));
     }
     all
 }

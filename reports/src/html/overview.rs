@@ -42,7 +42,7 @@ pub(super) fn verdict(report: &RunReport) -> Markup {
         @match &report.timeline.application[..] {
             [] => {}
             [only] => p.question { (only) },
-            [first, rest @ ..] => details.question { summary { (first) } ul { @for line in rest { li { (line) } } } },
+            [first, rest @ ..] => details.question { summary { (first) " And " (counted(rest.len() as u64, "more note")) "." } ul { @for line in rest { li { (line) } } } },
         }
         @for allowance in allowed {
             p.notice.allowed {

@@ -25,7 +25,7 @@ const SHOWN = {
   'page-passed/report': [/is down, but still the leader/],
   'page-failed/report': [/for good.*!!!/],
   'page-replaced/report': [/^(?!.*no replica).*leader/],
-  'page-racks/report': [/^30 of 90 partitions without a working leader.*rack a/],
+  'page-racks/report': [/^30 of 90 partitions without a working leader.*rack a.*controller-1/],
 };
 
 // Tabs and signs for what the run lacks.
@@ -62,6 +62,10 @@ async function check(page, name, patterns) {
   const bottom = await page.$eval('.conclusion, #stage .legend', (last) => last.getBoundingClientRect().bottom);
   assert.ok(bottom <= 768, `it ends at ${bottom} px`);
   await page.setViewport({ width: 390, height: 800 });
+  if (await page.$('#stage')) {
+    const edges = await page.$$eval('#bar, #stage', (all) => all.map((part) => part.getBoundingClientRect().toJSON()));
+    assert.ok(edges[1].top - edges[0].bottom < 40, 'on a phone, the picture follows its controls');
+  }
   for (const button of await page.$$('.views button')) {
     await button.press('Enter');
     await page.evaluate('new Promise(requestAnimationFrame)');

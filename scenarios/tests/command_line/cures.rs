@@ -5,7 +5,7 @@ use checker::Reason;
 use reports::account::Cure::{self, *};
 
 /// The arguments of a run, and the cures that its report must offer.
-const RUNS: [(&str, &[Cure]); 24] = [
+const RUNS: [(&str, &[Cure]); 26] = [
     ("acks-one.toml", &[AcksAll]),
     ("unplugged.toml --set acks=0", &[AcksAll]),
     (
@@ -29,6 +29,8 @@ const RUNS: [(&str, &[Cure]); 24] = [
     ("new-disk.toml", &[MoreReplicas]),
     ("unplugged.toml --set replication.factor=1", &[MoreReplicas]),
     ("no-quorum.toml", &[MoreControllers]),
+    ("two-nodes.toml", &[MoreControllers]),
+    ("two-sites.toml", &[ThirdRack]),
     ("member-down.toml", &[SessionTimeout]),
     ("open-transaction.toml", &[TransactionTimeout]),
     ("slow-worker.toml", &[ShareLock]),

@@ -24,6 +24,7 @@ mod specs;
 mod storms;
 mod systems;
 mod user;
+mod waits;
 #[path = "../../../broker/env/tests/watchdog/mod.rs"]
 mod watchdog;
 mod what_if;

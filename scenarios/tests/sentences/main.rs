@@ -3,6 +3,7 @@
 //! `SENTENCE_DRAWS=500 cargo test --workspace --test sentences -- --ignored` examines the catalog and 500 draws.
 
 mod account;
+mod experiments;
 mod life;
 mod times;
 

@@ -149,7 +149,7 @@ impl<'a> Cluster<'a> {
     /// What follows the name of a node that was absent until this time.
     pub(super) fn describe(&self, absence: Absence, until: Duration) -> String {
         match absence.how {
-            How::Down(started) if started + BACKOFF < until => "was down, and then not yet registered again".to_owned(),
+            How::Down(started) if started + BACKOFF < until => "was down or not yet registered".to_owned(),
             How::Down(_) => "was down".to_owned(),
             How::Paused(_) => "stood still".to_owned(),
             How::CutFrom(peer, _) => format!("was cut off from {}", self.peer_name(peer)),

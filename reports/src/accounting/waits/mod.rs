@@ -149,9 +149,10 @@ impl Reason {
 
     fn add_causes(&self, why: &mut Why, position: usize) {
         let mut causes: Vec<&Reason> = self.because.iter().collect();
+        causes.retain(|cause| cause.kind == LinkKind::Fault || length(cause.span) >= INSTANT);
         causes.lean_sort_by_key(|cause| std::cmp::Reverse(length(cause.span)));
         causes.truncate(MOST_CAUSES);
-        causes.lean_sort_by_key(|cause| cause.span.0);
+        causes.lean_sort_by_key(|cause| (cause.span.0, cause.kind as u8));
         causes.dedup();
 
         for cause in causes {

@@ -197,7 +197,7 @@ export class Scenes {
     const { run } = this;
     const { links, processes } = faultsAt(run.faults, run.nodes, time);
     for (const { name, down } of run.services) {
-      if (down.some(({ from, to }) => from <= time && time < (to ?? Infinity))) processes.set(name, 'down');
+      if (down.slice(1).some(({ from, to }) => from <= time && time < (to ?? Infinity))) processes.set(name, 'down');
     }
     /** @type {(name: string) => Process} */
     const process = (name) => (this.down.at(name, time) ? 'down' : (processes.get(name) ?? 'up'));

@@ -5,10 +5,11 @@ import { markLine } from './stage.js';
 
 /** One lane for each service. @param {import('./older.js').Run} run */
 export function serviceLanes(run) {
-  return run.services.map(({ name, down }) => {
+  // The check at the end is not a service, and has no times.
+  return run.services.filter(({ down }) => down.length).map(({ name, down }) => {
     const starts = [0, ...down.map(({ to }) => to ?? run.end)];
     const running = starts.map((from, index) => ({ from, to: down[index]?.from ?? run.end, size: 5, color: palette.link }));
-    const stopped = down.map(({ from, to, code }) => {
+    const stopped = down.slice(1).map(({ from, to, code }) => {
       return { from, to: to ?? run.end, size: 20, isHatched: true, text: code === null ? 'down' : `exit ${code}` };
     });
     return { name, bars: [...running, ...stopped] };

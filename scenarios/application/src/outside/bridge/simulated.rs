@@ -4,6 +4,7 @@ use super::{Bridge, LINGER};
 use crate::outside::guests::{Application, Arrival, Guests, Role};
 use crate::outside::link::Link;
 use crate::outside::{Exit, Stop};
+use reports::guests::Downtime;
 use reports::guests::ServiceEvent;
 use scenarios_runner::cluster::mailbox::Interference;
 use scenarios_runner::recorder::START;
@@ -170,9 +171,17 @@ impl Driver<'_> {
             let open = all.iter().rposition(|down| down.host == member.name && down.to.is_none());
             match (open, exit) {
                 (Some(open), None) => all[open].to = Some(at),
+                (None, None) if all.iter().all(|down| down.host != member.name) => {
+                    all.push(Downtime {
+                        host: member.name.clone(),
+                        from: std::time::Duration::ZERO,
+                        to: Some(at),
+                        exit_code: None,
+                    });
+                }
                 (None, Some(exit)) if all.len() < MAX_EVENTS => {
                     let exit_code = if let Exit::Code(code) = exit { Some(*code) } else { None };
-                    all.push(reports::guests::Downtime { host: member.name.clone(), from: at, to: None, exit_code });
+                    all.push(Downtime { host: member.name.clone(), from: at, to: None, exit_code });
                 }
                 _ => {}
             }

@@ -1,0 +1,66 @@
+//! What a report says about the cause of a wait.
+
+use crate::user::User;
+
+#[test]
+fn a_reader_without_a_group_has_its_wait_on_the_first_screen_and_can_limit_it() {
+    let user = User::new();
+    let phrases = ["consumer-1 got no records of orders-0 for 60.", "readers get only committed records", "shuts down"];
+    user.sees("run unseen-records.toml --seed 1", 0, &phrases);
+
+    user.edit("unseen-records.toml", "run =", "expect.at-most.without-reads = '5s'\nrun =");
+    user.sees("run unseen-records.toml --seed 1", 10, &["limits without-reads to 5s"]);
+    user.sees("run unseen-records.toml --seed 1 --set min.insync.replicas=1", 0, &[]);
+
+    user.edit("unseen-records.toml", ", { consume = { topic = \"orders\" } }", "");
+    user.sees("run unseen-records.toml --seed 1", 11, &["was not measured"]);
+}
+
+#[test]
+fn a_group_waits_for_the_session_of_its_killed_member() {
+    let phrases = ["waited for the end of its session", "(session.timeout.ms)", "for its commit"];
+    User::new().sees("run killed-consumer.toml --seed 1", 0, &phrases);
+}
+
+#[test]
+fn one_of_two_controllers_is_no_majority() {
+    let user = User::new();
+    let chain = ["no controller was active to shrink the ISR", "needs 2 of 2 voters, but had only 1", "crashes"];
+    user.sees("run two-nodes.toml --seed 1 --out out", 0, &chain);
+    user.sees("explain out", 0, &chain);
+    assert!(user.read("out/report.html").contains("Why they waited"));
+    assert_eq!(user.json("explain out")["waits"][0]["why"][0]["kind"], "wait");
+}
+
+#[test]
+fn the_loss_of_the_rack_with_the_majority_needs_a_third_rack() {
+    let text = User::new().sees("run two-sites.toml --seed 1 -v", 0, &["rack east had 2 of them", "a third rack"]);
+    assert!(!text.contains("more controllers") && !text.contains("They read"), "{text}");
+}
+
+#[test]
+fn a_running_replica_that_is_not_in_sync_cannot_end_an_outage() {
+    let phrases = ["ran, but had left the ISR", "broker-3 becomes leader of orders-1"];
+    User::new().sees("run rolling-two.toml --seed 1", 0, &phrases);
+}
+
+#[test]
+fn the_name_of_a_topic_is_not_an_error_code_and_older_files_still_accept_it() {
+    let user = User::new();
+    let line = "explore capitals.toml --seeds 1 --no-shrink --accept accepted.txt";
+    user.write("accepted.txt", "lost-write");
+    user.sees(line, 0, &["lost-write: in a topic, acks-1-leader-change"]);
+
+    user.write("accepted.txt", "lost-write: in a topic, ORDER_EVENTS, acks-1-leader-change");
+    user.sees(line, 0, &[]);
+    user.write("accepted.txt", "lost-write: ORDER_EVENTS");
+    user.sees(line, 10, &[]);
+}
+
+#[test]
+fn an_idempotent_producer_does_not_reach_transactions() {
+    let reach = &User::new().json("explore two-nodes.toml --seeds 1")["reach"];
+    let runs =
+        |name: &str| &reach["features"].as_array().unwrap().iter().find(|row| row["feature"] == name).unwrap()["runs"];
+    assert_eq!([runs("replication"), runs("transactions"), runs("consumer groups")], [1, 0, 0]);
+}
