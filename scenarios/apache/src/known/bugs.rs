@@ -2,10 +2,10 @@
 
 use reports::{NO_EXCEPTION, NO_NODE_FAILURE};
 use scenarios_runner::cluster::derived::signs::{
-    ANSWERED_BEFORE_COMMIT, CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY, LEADS_AFTER_REMOVAL, METADATA_WITH_HOLE,
-    OPENED_WITH_HOLE, REMOVED_BUT_ELIGIBLE, RETURNED_AS_ELIGIBLE, SHARE_FETCH_THROTTLED, SHRUNK_BY_OLD_MINIMUM,
-    SINGLE_VOTER_LOST_BATCH, STARTED_AFTER_NAMESAKE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, VOTERS_AT_TRUNCATED_OFFSET,
-    WROTE_UNREGISTERED,
+    ANSWERED_BEFORE_COMMIT, CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY, LEADS_AFTER_REMOVAL,
+    MARKERS_BEFORE_REGISTRATION, METADATA_WITH_HOLE, OPENED_WITH_HOLE, OPENED_WITHOUT_SYNC, REMOVED_BUT_ELIGIBLE,
+    RETURNED_AS_ELIGIBLE, SHARE_FETCH_THROTTLED, SHRUNK_BY_OLD_MINIMUM, SINGLE_VOTER_LOST_BATCH,
+    STARTED_AFTER_NAMESAKE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, VOTERS_AT_TRUNCATED_OFFSET, WROTE_UNREGISTERED,
 };
 
 /// The parts of one line.
@@ -582,6 +582,25 @@ pub(super) const BUGS: &[Bug] = &[
         effects: Some(OUTAGE),
         sign: Sign::Derived(LEADS_AFTER_REMOVAL),
         reach: Reach::Cluster,
+    },
+    Bug {
+        name: "voter-confirms-unsynced-tail",
+        title: "after a crash, a controller fetches from the end of its log without having synced it",
+        fixed_in: &[],
+        checks: &["right-to-send"],
+        effects: Some(&[]),
+        sign: Sign::Derived(OPENED_WITHOUT_SYNC),
+        reach: Reach::Replica,
+    },
+    // Its sign is on the broker that gets the markers.
+    Bug {
+        name: "unregistered-coordinator-sends-markers",
+        title: "a restarted broker sends markers from what a power loss has left of its log, before it is registered",
+        fixed_in: &[],
+        checks: &["transaction-markers"],
+        effects: Some(&[]),
+        sign: Sign::Derived(MARKERS_BEFORE_REGISTRATION),
+        reach: Reach::Node,
     },
     // Only the programs in docs/findings can see these three.
     Bug {

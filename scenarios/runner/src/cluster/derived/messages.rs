@@ -44,7 +44,9 @@ impl Deriver {
         let request = message.call.request.as_deref().filter(|_| is_evidence(message.call.api));
         if message.response.is_none() {
             let client = client?;
-            self.process(client)?;
+            if !self.process(client)?.is_registered && message.call.api == ApiKey::WriteTxnMarkers {
+                self.note_sign_in(super::signs::MARKERS_BEFORE_REGISTRATION, server, String::new());
+            }
             return match (request, message.call.api) {
                 (Some(Request::Fetch(fetch)), _) => self.follower_fetches(message, (client, server), fetch),
                 (Some(Request::Vote(vote)), _) => self.vote_requested(client, vote),

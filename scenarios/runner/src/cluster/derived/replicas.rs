@@ -296,6 +296,12 @@ impl Deriver {
         {
             self.note_sign(super::signs::SINGLE_VOTER_LOST_BATCH, key.0, partition);
         }
+        if partition == TopicIdPartition::METADATA {
+            let synced = self.shared.with(|inner| inner.disks.safe_end(&self.world, key.0, self.hosts[&key.0]));
+            if synced < end {
+                self.note_sign(super::signs::OPENED_WITHOUT_SYNC, key.0, partition);
+            }
+        }
         // Recovery completes the work of a cleaner.
         if is_cleaned {
             self.report_cleaning(key, &former.log);

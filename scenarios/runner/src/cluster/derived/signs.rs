@@ -28,3 +28,5 @@ pub const VOTERS_AT_TRUNCATED_OFFSET: &str =
     "a process appended a change of the voters at an offset that it had truncated";
 pub const LEADS_AFTER_REMOVAL: &str =
     "a controller still led the quorum five seconds after it had written its own removal";
+pub const OPENED_WITHOUT_SYNC: &str = "a process used a metadata log whose end its predecessor had not synced";
+pub const MARKERS_BEFORE_REGISTRATION: &str = "a process sent markers before its broker was registered";
