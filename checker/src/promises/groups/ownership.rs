@@ -183,6 +183,12 @@ impl Owned<'_> {
             && commits.iter().filter(is_during).all(|at| self.index.op(*at).session != holding.session)
     }
 
+    /// Whether the group of one assignment was deleted before the other was made. Then a higher generation is not a later one.
+    fn is_of_former_group(&self, one: &Holding<'_>, other: &Holding<'_>) -> bool {
+        let [from, to] = [one, other].map(|holding| self.index.began(self.ctx, holding.first));
+        self.ctx.has_deleted_group(self.name, from, to)
+    }
+
     /// No two sessions own the partition in one generation at a time.
     fn check_generations(&self, commits: &[u32], result: &mut CheckResult) {
         for pair in self.held.windows(2).filter(|pair| pair[0].session != pair[1].session) {
@@ -228,7 +234,7 @@ impl Owned<'_> {
                 continue;
             }
             let is_successor = |other: &&Holding| match own.protocol {
-                _ if other.session == own.session => false,
+                _ if other.session == own.session || self.is_of_former_group(other, &own) => false,
                 _ if is_same_instance(&own, other) => true,
                 GroupProtocol::Classic => {
                     other.began_in > own.began_in && other.polled.is_some_and(|polled| polled < op.invoked)

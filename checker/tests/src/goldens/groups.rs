@@ -379,6 +379,23 @@ fn a_generation_repeats_only_after_its_own_group_was_deleted() {
 }
 
 #[test]
+fn a_late_assignment_of_a_deleted_group_takes_nothing_over() {
+    let history = succeeded(Classic, 4, OK).history;
+    let first = history.ops[1].invoked;
+    let fails = |reported: SimTime| {
+        let mut generations = vec![(reported, 4), (first, 3)];
+        generations.sort();
+        let ctx = Context {
+            deleted_groups: vec![("billing".to_owned(), SimTime(first.0 - 1))],
+            generations: [("billing".to_owned(), generations)].into(),
+            ..ctx()
+        };
+        fired(&judge(&history, &ctx)).contains(&"double-ownership")
+    };
+    assert_eq!([SimTime(0), history.ops[3].invoked].map(fails), [false, true]);
+}
+
+#[test]
 fn an_account_may_stay_unopened_only_after_a_loss_in_its_partition() {
     let fails_after = |has_sent, total, marker_in, stable| {
         let opening = OpKind::Send(Send { key: Some(3), balance: Some(100), ..send(2, 5, 6) });
