@@ -9,10 +9,10 @@ const PRODUCER: ProducerId = ProducerId(50);
 
 pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     ("right-to-send", "a leader confirms a record that is not committed", |story| {
-        story.push(Grants(2, 0, write(4, true)))
+        story.push(Grants(2, 0, write(4, true)));
     }),
     ("right-to-send", "a voter gives a pre-vote to a shorter log", |story| {
-        story.push(Grants(103, 0, vote(101, 3, true)))
+        story.push(Grants(103, 0, vote(101, 3, true)));
     }),
 ];
 

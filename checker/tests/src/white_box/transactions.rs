@@ -164,6 +164,34 @@ fn the_last_member_of_the_isr_keeps_its_markers_although_the_controller_has_give
 }
 
 #[test]
+fn a_marker_that_its_deposed_leader_acknowledges_late_counts_at_its_offset() {
+    let in_its_partition = |mut fact: Observation| {
+        match &mut fact {
+            Observation::PartitionChanged(fact) => fact.partition = partition(1),
+            Observation::Acknowledged(fact) => fact.partition = partition(1),
+            _ => unreachable!(),
+        }
+        fact
+    };
+    let decided = [5, 7, 8].map(|epoch| {
+        let decision = fact_in(epoch, transaction("transfer", 50, 0, TransactionState::PrepareAbort, &[1]));
+        Says(1, 0, restored(CoordinatorKind::Transaction, epoch, 0, &[decision]))
+    });
+    // The markers below offset 8 have coordinator epoch 6.
+    let fires = |coordinator_epoch: i32| {
+        let events = [
+            Says(102, 0, in_its_partition(changed(Some(1), 4, 1, &[1, 3]))),
+            stamped(8, stamp(50, 0, None), true),
+            marker(8, coordinator_epoch, false),
+            marker(9, 7, false),
+            Says(2, 0, in_its_partition(acknowledged(3, 8, 9, 3))),
+        ];
+        after(&[&decided[..], &events].concat()).contains(&"transaction-markers".to_owned())
+    };
+    assert_eq!([5, 6, 7, 8].map(fires), [true, false, false, true]);
+}
+
+#[test]
 fn a_late_marker_that_ends_the_next_transaction_is_found() {
     let mut late = transactions();
     let data = stamped(5, stamp(50, 0, Some(3)), true);

@@ -120,7 +120,7 @@ pub(super) fn judge(
     facts.racks = scenery(scenario).racks;
     if !evidence.context.is_from_wire {
         facts.request_timeouts = scenario.workloads.iter().filter_map(request_timeout).collect();
-        facts.tcp_timeout = Some(super::boot::world_config(scenario, &behavior).network.give_up);
+        facts.tcp_timeout = Some(super::boot::world_config(scenario, behavior).network.give_up);
     }
     facts.retention.extend(
         view.names.iter().filter_map(|(id, name)| Some((*id, crate::partition_rules::retention(scenario, name)?))),

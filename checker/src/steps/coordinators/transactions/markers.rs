@@ -185,6 +185,34 @@ impl Markers {
         *latest = Latest { open: None, marker: Some(*marker), marked_at: source.at, is_marker_lost: false };
     }
 
+    /// The marker of a deposed leader is committed. Its successor may have written the next one meanwhile, and the order of the log counts.
+    pub(super) fn marker_kept(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        marker: &TransactionMarker,
+        states: &States,
+        losses: &CoordinatorLosses,
+    ) {
+        let key = (marker.partition, marker.producer);
+        let latest = self.latest.get(&key).filter(|latest| !latest.is_marker_lost).and_then(|latest| latest.marker);
+        let Some(next) = latest.filter(|next| next.offset > marker.offset) else {
+            return self.marker_written(source, out, marker, states, losses);
+        };
+
+        self.take_copy(source, marker);
+        let case = Case::new(out, TRANSACTION_MARKERS, source, key, of_coordinator(key, losses));
+        let before = self.coordinators.get(&key).into_iter().flatten().rfind(|(offset, _)| *offset < marker.offset);
+        let epoch = marker.coordinator_epoch;
+        let wrong = match before {
+            Some((_, former)) if epoch < *former => format!("the marker before had {former}"),
+            _ if next.coordinator_epoch < epoch => format!("a later marker has {}", next.coordinator_epoch),
+            _ => return,
+        };
+        let did = format!("got the marker at offset {}", marker.offset);
+        case.fail(out, None, &did, format!("its coordinator epoch is {epoch}; {wrong}"));
+    }
+
     /// Returns when the request for a marker was sent. Equal copies cannot be told apart, so the latest counts.
     fn take_copy(&mut self, source: Source<'_>, marker: &TransactionMarker) -> Option<SimTime> {
         let &TransactionMarker { partition, producer, producer_epoch, coordinator_epoch, commit, .. } = marker;

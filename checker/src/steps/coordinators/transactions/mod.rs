@@ -110,7 +110,7 @@ impl Transactions {
         let key = |offset| (source.node, fact.partition, offset);
         for (_, marker) in self.stale_markers.drain(key(Offset::ZERO)..key(fact.high_watermark)) {
             if let Some(marker) = marker {
-                self.markers.marker_written(source, out, &marker, &self.states, losses);
+                self.markers.marker_kept(source, out, &marker, &self.states, losses);
             }
         }
     }
@@ -133,7 +133,7 @@ impl Transactions {
     ) {
         let key = (source.node, fact.partition, fact.last);
         if let Some(Some(marker)) = self.stale_markers.remove(&key) {
-            self.markers.marker_written(source, out, &marker, &self.states, losses);
+            self.markers.marker_kept(source, out, &marker, &self.states, losses);
         }
     }
 }
