@@ -211,10 +211,16 @@ impl Deriver {
         if assigned.is_some_and(|known| !known.adding.contains(&key.0) || has_copy()) {
             return None;
         }
+        let exists = registration.is_some();
+
         // A broker may start an empty log again, for example if its folder does not name the topic yet.
-        self.processes.get_mut(&key.0)?.probed.remove(&key.1);
+        let former = self.processes.get_mut(&key.0)?.probed.remove(&key.1);
+        // Its coordinator resigns only afterwards.
+        if former.is_some_and(|log| log.is_coordinator) {
+            self.probed(key).is_coordinator = true;
+        }
         let had_records = self.replicas.remove(key)?.end > Offset::ZERO;
-        registration.filter(|_| had_records).map(|_| self.report(key.0, ReplicaRemoved { partition }))
+        (exists && had_records).then(|| self.report(key.0, ReplicaRemoved { partition }))
     }
 
     /// The replica of a node that has shown that it uses the log.
