@@ -78,7 +78,8 @@ pub(super) fn add(account: &mut Account, cluster: &Cluster<'_>, sends: &Sends<'_
             Entry::new(Kind::WithoutReads, Some(&timeline.topic_name(topic)), lasted.as_millis() as u64, sentence);
         let mut entry = Entry { group: group.map(str::to_owned), partitions: 1, span: Some(span), ..entry };
         if length(span) > NOTABLE {
-            entry = entry.explained_by(cluster.wait_of_readers(id, group, span).graph(), None);
+            let sessions = readers.iter().filter(|(_, other)| *other == reader).map(|(session, _)| *session);
+            entry = entry.explained_by(cluster.wait_of_readers(id, group, &sessions.collect(), span).graph(), None);
         }
         account.add_time(entry);
     }

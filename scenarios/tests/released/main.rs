@@ -212,9 +212,11 @@ fn assert_values_kept(path: &str, released: &Value, current: &Value) {
         _ if path == "acks-1-forbidden.failure" => {
             assert_eq!(current, "9 acknowledged records are gone, the first in t-0, offset 6.");
         }
-        // Not each abort is the clients' own.
+        // Not each abort is the clients' own. The released reads and lags counted the runner's final read.
         (Value::String(released), Value::String(current)) if path.ends_with(".traffic") => {
             let numbers = |text: &str| {
+                let is_kept = |one: &&str| !one.starts_with("They read") && !one.starts_with("Consumers were");
+                let text = Vec::from_iter(text.split(". ").filter(is_kept)).join(" ");
                 text.replace(|c: char| !c.is_ascii_digit(), " ").split_whitespace().collect::<Vec<_>>().join(" ")
             };
             assert_eq!(numbers(current), numbers(released), "{path}");

@@ -5,6 +5,7 @@
 mod account;
 mod experiments;
 mod life;
+mod names;
 mod times;
 
 use broker_types::{Observation, TopicIdPartition};

@@ -5,11 +5,11 @@ use super::partitions::Lack;
 use super::{BACKOFF, Cluster, End, Reason, Timer};
 use crate::FaultLine;
 use crate::account::LinkKind::{self, BelowMinimum, MemberAway, NoLeader};
-use crate::accounting::spans::{Span, of_op, overlap};
+use crate::accounting::spans::{Span, length, of_op, overlap};
 use crate::hit::Client;
 use broker_types::lean::LeanSet;
 use broker_types::{CoordinatorKind, Observation, TopicIdPartition};
-use checker::{Acks, Conditions, Op, OpKind, SessionId};
+use checker::{Acks, Conditions, Isolation, Op, OpKind, SessionId};
 use std::time::Duration;
 
 /// What a partition must not lack if it is to commit records.
@@ -45,7 +45,14 @@ impl Cluster<'_> {
         wait.finished()
     }
 
-    pub fn wait_of_readers(&self, id: TopicIdPartition, group: Option<&str>, span: Span) -> Reason {
+    /// `sessions` are those of the readers.
+    pub fn wait_of_readers(
+        &self,
+        id: TopicIdPartition,
+        group: Option<&str>,
+        sessions: &LeanSet<SessionId>,
+        span: Span,
+    ) -> Reason {
         let name = self.timeline.partition_name(id);
         let mut wait = Reason::wait(span, format!("readers waited for acknowledged records of {name}"));
         wait.because = self.troubles(id, &[NoLeader], &["Fetch", "ListOffsets"], span);
@@ -60,7 +67,46 @@ impl Cluster<'_> {
         if let Some(group) = group {
             self.add_troubles_of_group(&mut wait, group);
         }
+        wait.explain_rest(&|rest| self.behind_transaction(id, sessions, rest));
+        wait.explain_rest(&|rest| self.own_writes(sessions, rest));
         wait.finished()
+    }
+
+    /// The readers stood at the last stable offset.
+    fn behind_transaction(&self, id: TopicIdPartition, readers: &LeanSet<SessionId>, span: Span) -> Vec<Reason> {
+        let mut earlier = self.timeline.history.ops.iter().rev().filter(|op| of_op(op).1 + BACKOFF / 2 < span.1);
+        let last_poll = earlier.clone().find_map(|op| match &op.kind {
+            OpKind::Poll(poll) if poll.partition == id && readers.contains(&op.session) => Some(poll),
+            _ => None,
+        });
+        let Some(poll) = last_poll.filter(|poll| poll.isolation == Isolation::ReadCommitted) else { return Vec::new() };
+        if poll.last_stable != Some(poll.next_position) || poll.high_watermark <= poll.last_stable {
+            return Vec::new();
+        }
+
+        let first = earlier.find(
+            |op| matches!(&op.kind, OpKind::Send(send) if send.partition == id && send.offset == poll.last_stable),
+        );
+        let mut causes = self.wait_for_transaction(id, first, span).because;
+        causes.retain(|cause| cause.kind != LinkKind::Unknown);
+        Reason::grouped(LinkKind::Dependency, "they stood at an open transaction", &causes)
+    }
+
+    /// A member that copies records in transactions does not poll while one of its own requests is open.
+    fn own_writes(&self, readers: &LeanSet<SessionId>, span: Span) -> Vec<Reason> {
+        let hosts: LeanSet<String> = readers.iter().map(|reader| self.timeline.host_of(*reader)).collect();
+        let mut slow = self.timeline.history.ops.iter().filter_map(|op| {
+            let time = overlap(of_op(op), span).filter(|time| length(*time) > BACKOFF)?;
+            let is_write = matches!(op.kind, OpKind::Send(_) | OpKind::EndTransaction(_) | OpKind::CommitOffsets(_));
+            (is_write && hosts.contains(&self.timeline.host_of(op.session))).then_some((op, time))
+        });
+        let Some((op, time)) = slow.next() else { return Vec::new() };
+
+        let mut causes = self.of_transactions(&LeanSet::from_iter([op.session]), time);
+        if let OpKind::Send(send) = &op.kind {
+            causes.extend(self.troubles(send.partition, FOR_COMMITS, &["Produce"], time));
+        }
+        Reason::grouped(LinkKind::Dependency, "a reader waited for the answer to its own write", &causes)
     }
 
     /// `first` is the send with which the transaction begins in this partition.
@@ -186,10 +232,15 @@ impl Cluster<'_> {
 
     /// A leader that has fallen silent closes no connection, so its clients go on waiting for it.
     fn old_connection(&self, id: TopicIdPartition, window: Span, rest: Span) -> Option<Reason> {
-        let mut earlier = self.obstacles(id, NoLeader, (window.0.saturating_sub(BACKOFF), rest.0)).into_iter();
-        let (since, absence) = earlier.find_map(|obstacle| match obstacle.lack {
-            Lack::LeaderAway(absence) if self.is_silent(absence) => Some((obstacle.span.0.max(window.0), absence)),
-            _ => None,
+        // The request can be older than the wait, if its own timeout is what ends it.
+        let timeouts = || self.facts.request_timeouts.iter().chain(&self.facts.tcp_timeout);
+        let earlier = self.obstacles(id, NoLeader, (Duration::ZERO, rest.0));
+        let (since, absence) = earlier.into_iter().find_map(|obstacle| {
+            let Lack::LeaderAway(absence) = obstacle.lack else { return None };
+            let (from, to) = obstacle.span;
+            let has_timed_out = timeouts().any(|timeout| (from + *timeout).abs_diff(rest.1) < BACKOFF);
+            let since = if has_timed_out { from } else { from.max(window.0) };
+            ((has_timed_out || window.0 < to + BACKOFF) && self.is_silent(absence)).then_some((since, absence))
         })?;
 
         let name = self.timeline.node_name(absence.node);
