@@ -1,8 +1,5 @@
 //! A clone that is copied with its `target` folder keeps the compiled macros.
 
-#[path = "../../broker/env/tests/watchdog/mod.rs"]
-mod watchdog;
-
 /// Prints the commit of the program, and then that of git: in a clone, and in its changed copy.
 const SCRIPT: &str = r#"
 rm -rf copied-clone && mkdir -p copied-clone/first/commit copied-clone/first/scenarios/src && cd copied-clone/first

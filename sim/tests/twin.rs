@@ -13,8 +13,6 @@ mod network;
 mod tasks;
 #[path = "twin/timers.rs"]
 mod timers;
-#[path = "../../broker/env/tests/watchdog/mod.rs"]
-mod watchdog;
 
 macro_rules! on_both_worlds {
     ($($module:ident: { $($test:ident),* $(,)? })*) => {

@@ -15,8 +15,6 @@ mod ports;
 mod released;
 #[path = "command_line/store.rs"]
 mod store;
-#[path = "../../env/tests/watchdog/mod.rs"]
-mod watchdog;
 
 use broker_types::Uuid;
 use std::io::{BufRead, BufReader};
@@ -24,7 +22,7 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 
 fn broker(args: &[&str]) -> Output {
-    crate::watchdog::command(env!("CARGO_BIN_EXE_broker")).args(args).env_remove("RUST_LOG").output().unwrap()
+    watchdog::command(env!("CARGO_BIN_EXE_broker")).args(args).env_remove("RUST_LOG").output().unwrap()
 }
 
 fn said(output: &Output) -> String {
@@ -114,8 +112,7 @@ fn a_node_is_ready_on_one_line_keeps_others_out_and_ends_with_0_after_sigterm() 
     let file = properties(dir.path(), "");
     assert!(broker(&["format", "-t", "vPeOCWypqUOSepEvx0cbog", "-c", &file]).status.success());
     let start = ["start", "-c", &file, "--override", &override_voters, "--override", &listeners, "--log", "warn"];
-    let mut node =
-        crate::watchdog::command(env!("CARGO_BIN_EXE_broker")).args(start).stdout(Stdio::piped()).spawn().unwrap();
+    let mut node = watchdog::command(env!("CARGO_BIN_EXE_broker")).args(start).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(node.stdout.take().unwrap()).lines();
     let ready = lines.next().unwrap().unwrap();
     assert!(ready.starts_with("broker and controller 1 is ready after "), "{ready}");
@@ -140,7 +137,7 @@ fn a_dev_cluster_listens_on_consecutive_ports_and_leaves_nothing_behind() {
     let reserve = |first: u16| (first..first + 3).map(ports::Reserved::new).collect::<Option<Vec<_>>>();
     let reserved = (20_000..60_000).step_by(7).find_map(reserve).unwrap();
     let port = reserved[0].port();
-    let mut cluster = crate::watchdog::command(env!("CARGO_BIN_EXE_broker"))
+    let mut cluster = watchdog::command(env!("CARGO_BIN_EXE_broker"))
         .args(["dev", "--controllers", "3", "--port", &port.to_string()])
         .env("TMPDIR", temporary.path())
         .stdout(Stdio::piped())

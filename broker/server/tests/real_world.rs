@@ -14,8 +14,6 @@ mod released;
 mod renewal;
 #[path = "real_world/tls.rs"]
 mod tls;
-#[path = "../../env/tests/watchdog/mod.rs"]
-mod watchdog;
 
 use broker_client::{
     AutoOffsetReset, Client, ClientConfig, ConsumedRecord, Consumer, ConsumerConfig, Delivery, NewTopic, Producer,
@@ -137,7 +135,7 @@ fn env() -> SharedEnv {
 }
 
 fn in_the_real_world(test: impl Future<Output = ()>) {
-    crate::watchdog::watch();
+    watchdog::watch();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     runtime.block_on(async {
         tokio::time::timeout(Duration::from_secs(60), test).await.expect("the test ends in a minute");

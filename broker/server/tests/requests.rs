@@ -4,8 +4,6 @@
 #[path = "requests/first_batches.rs"]
 mod first_batches;
 mod ports;
-#[path = "../../env/tests/watchdog/mod.rs"]
-mod watchdog;
 
 use broker_core::metadata::{Support, TOPIC_KEYS, Values};
 use broker_env::{SharedEnv, TokioEnv};
@@ -59,7 +57,7 @@ impl Node {
         let dir = tempfile::tempdir().unwrap();
         let reserved = ports::Reserved::new(0).unwrap();
         let controller = format!("127.0.0.1:{}", reserved.port());
-        crate::watchdog::watch();
+        watchdog::watch();
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
         let env: SharedEnv = TokioEnv::new(runtime.handle().clone());
         let start = async |id: i32, role: &str, listener: String, more: &str| {

@@ -3,8 +3,6 @@
 
 mod groups;
 mod transactions;
-#[path = "../../env/tests/watchdog/mod.rs"]
-mod watchdog;
 
 use broker_client::{
     Acks, AutoOffsetReset, Client, ClientConfig, ConsumedRecord, Consumer, ConsumerConfig, Delivery, IsolationLevel,
@@ -30,7 +28,7 @@ fn with_cluster<F: Future<Output = ()>>(name: &str, test: impl FnOnce(Client, To
         (host.to_owned(), port.parse().expect("a port"))
     });
     let config = ClientConfig { bootstrap: bootstrap.collect(), ..ClientConfig::default() };
-    crate::watchdog::watch();
+    watchdog::watch();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let env: Arc<dyn Env> = TokioEnv::new(runtime.handle().clone());
     let topic = TopicName::from(format!("{name}-{}", env.wall().0).as_str());

@@ -21,8 +21,6 @@ mod quota;
 mod raft;
 mod remote_log;
 mod transaction;
-#[path = "../../env/tests/watchdog/mod.rs"]
-mod watchdog;
 
 use broker_core::coordinator::Batch;
 use broker_types::{LeaderEpoch, Offset};

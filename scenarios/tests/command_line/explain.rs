@@ -9,14 +9,8 @@ use std::path::Path;
 
 /// Returns what `trial` prints to stdout and stderr, and its exit code.
 fn trial(folder: &Path, words: &[&str]) -> (String, String, Option<i32>) {
-    let mut command = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
-    let output = command
-        .env_remove("CARGO_MANIFEST_DIR")
-        .args(["--progress", "none"])
-        .args(words)
-        .current_dir(folder)
-        .output()
-        .expect("trial starts");
+    let output =
+        crate::user::trial(folder, "--progress none").env_remove("CARGO_MANIFEST_DIR").args(words).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (text(&output.stdout), text(&output.stderr), output.status.code())
 }

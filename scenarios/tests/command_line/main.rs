@@ -2,10 +2,13 @@
 
 mod account;
 mod apache;
+mod assumptions;
 mod clients;
 mod corpus;
 mod crash_points;
 mod cures;
+mod defaults;
+mod ends;
 mod explain;
 mod gates;
 mod guests;
@@ -19,12 +22,11 @@ mod pipes;
 mod released_one_run;
 mod replays;
 mod schemas;
+mod secrets;
 mod serve;
 mod specs;
 mod storms;
 mod systems;
 mod user;
 mod waits;
-#[path = "../../../broker/env/tests/watchdog/mod.rs"]
-mod watchdog;
 mod what_if;

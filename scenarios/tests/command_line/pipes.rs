@@ -12,7 +12,7 @@ fn trial_unread(arguments: &[&str]) -> (Option<i32>, String) {
     let (reader, writer) = std::io::pipe().expect("a pipe");
     drop(reader);
     let folder = tempfile::tempdir().expect("a folder");
-    let mut trial = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
+    let mut trial = watchdog::command(env!("CARGO_BIN_EXE_trial"));
     trial.args(arguments).current_dir(&folder).stdout(writer).stderr(Stdio::piped());
     let output = trial.output().expect("trial runs");
     (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
@@ -42,7 +42,7 @@ fn a_closed_stderr_changes_nothing() {
     {
         let (_, writer) = std::io::pipe().expect("a pipe");
         let folder = tempfile::tempdir().expect("a folder");
-        let mut trial = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
+        let mut trial = watchdog::command(env!("CARGO_BIN_EXE_trial"));
         trial.args(words.split(' ')).current_dir(&folder).stdout(Stdio::null()).stderr(writer);
         assert_eq!(trial.status().expect("trial runs").code(), Some(wanted), "{words}");
     }
@@ -52,7 +52,7 @@ fn a_closed_stderr_changes_nothing() {
 fn a_campaign_writes_its_page_in_every_format_and_keeps_stdout_for_the_format() {
     for format in ["text", "json", "junit", "github"] {
         let folder = tempfile::tempdir().expect("a folder");
-        let mut trial = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
+        let mut trial = watchdog::command(env!("CARGO_BIN_EXE_trial"));
         trial.args(["explore", "idle", "--seeds", "1", "--campaign", "1", "--format", format]);
         let output = trial.current_dir(&folder).env_remove("GITHUB_STEP_SUMMARY").output().expect("trial runs");
         let page = "target/trial/campaign-0000000000000001.html";

@@ -6,12 +6,7 @@ use serde_json::Value;
 /// Returns the output of `trial` and its exit code.
 fn trial(words: &[&str]) -> (Value, i32) {
     let out = tempfile::tempdir().expect("a folder");
-    let output = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"))
-        .args(["--quiet", "--format", "json"])
-        .args(words)
-        .current_dir(out.path())
-        .output()
-        .expect("trial starts");
+    let output = crate::user::trial(&out, "--quiet --format json").args(words).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     let value = serde_json::from_str(&text)
         .unwrap_or_else(|error| panic!("{words:?}: {error}: {text}{}", String::from_utf8_lossy(&output.stderr)));

@@ -19,14 +19,8 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
 fn trial(dir: &Path, args: &[&str]) -> Command {
-    let mut command = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
-    command
-        .current_dir(dir)
-        .args(["--format", "json"])
-        .args(args)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
+    let mut command = crate::user::trial(dir, "--format json");
+    command.args(args).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
 

@@ -88,3 +88,24 @@ fn a_system_that_cannot_work_gets_its_cause() {
     user.sees(RUN, 14, &["unknown service `web`; expected one of db"]);
     user.sees("run one.toml", 14, &["this step needs services"]);
 }
+
+#[test]
+fn renaming_a_service_to_one_of_our_words_changes_only_its_name() {
+    let result = |name: &str| {
+        let user = user(&format!(
+            "[[step]]\non = {{ event = 'message', to = '{name}' }}\nkill-command = {{ service = '{name}', down = '3s' }}\n"
+        ))?;
+        user.edit("shop.toml", "db", name);
+        user.edit("app.sh", "db", name);
+        let run = user.json(RUN);
+        let entries = run["account"]["entries"].as_array().or(run["account"].as_array()).unwrap().iter();
+        let entries = entries.map(|entry| [&entry["kind"], &entry["amount"]].map(Clone::clone));
+        Some((run["verdict"].clone(), Vec::from_iter(entries)))
+    };
+
+    let Some(plain) = result("rrrrr") else { return };
+    assert!(!plain.1.is_empty(), "{plain:?}");
+    for name in ["group", "topic", "of-at"] {
+        assert_eq!(result(name).unwrap(), plain, "{name}");
+    }
+}

@@ -2,12 +2,29 @@
 
 use serde_json::Value;
 use std::fs;
+use std::path::Path;
 use std::process::{Command, Output};
 
 /// A short run that passes, for a test that needs any such run.
 pub const PASSES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/inputs/tiny.toml");
 /// A short run that loses records with acks=1, and so fails.
 pub const LOSES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/inputs/acks-one.toml");
+
+/// The program in a folder. Its test fails if it hangs.
+pub fn trial(folder: impl AsRef<Path>, words: &str) -> Command {
+    let mut trial = watchdog::command(env!("CARGO_BIN_EXE_trial"));
+    trial.args(words.split_whitespace()).current_dir(folder).env_remove("GITHUB_STEP_SUMMARY");
+    trial
+}
+
+/// Checks the exit code, and returns stdout and stderr.
+#[track_caller]
+pub fn printed(mut command: Command, code: i32) -> [String; 2] {
+    let Output { status, stdout, stderr } = command.output().unwrap();
+    let texts = [stdout, stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    assert_eq!(status.code(), Some(code), "{command:?}\n{}", texts.concat());
+    texts
+}
 
 pub struct User(pub tempfile::TempDir);
 
@@ -21,18 +38,14 @@ impl User {
     }
 
     pub fn command(&self, words: &str) -> Command {
-        let mut trial = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
-        trial.args(words.split_whitespace()).current_dir(&self.0).env_remove("GITHUB_STEP_SUMMARY");
-        trial
+        trial(&self.0, words)
     }
 
     /// Checks the exit code and the phrases. Returns all output, in one line with single spaces.
     #[track_caller]
     pub fn sees(&self, words: &str, code: i32, phrases: &[&str]) -> String {
-        let Output { status, stdout, stderr } = self.command(words).output().unwrap();
-        let text = String::from_utf8([stdout, stderr].concat()).unwrap();
+        let text = printed(self.command(words), code).concat();
         let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert_eq!(status.code(), Some(code), "{words}\n{text}");
         for phrase in phrases {
             assert!(line.contains(phrase), "{words} lacks `{phrase}`\n{text}");
         }

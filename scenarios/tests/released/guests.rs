@@ -27,7 +27,7 @@ fn the_feed_the_check_and_the_machine_of_a_command_are_replayed() {
         assert_has(&trial(dir, "replay runs/checked", &[2]).stderr, "--check 'echo checked'");
 
         let check = "echo $(wc -l < $KAFKA_TRIAL_INPUT) records";
-        let mut replay = crate::watchdog::command(crate::TRIAL);
+        let mut replay = watchdog::command(crate::TRIAL);
         replay.args(["replay", "runs/checked", "--output", "printed", "--check", check, "--", "printenv", "LANG"]);
         let replayed = replay.env("LANG", "POSIX").current_dir(dir).output().unwrap();
         assert_eq!(replayed.status.code(), Some(13), "{replayed:?}");

@@ -7,8 +7,6 @@ mod frozen;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod guests;
 mod paths;
-#[path = "../../../broker/env/tests/watchdog/mod.rs"]
-mod watchdog;
 
 use frozen::{assert_kept, json, unpacked, unpacked_with};
 use serde_json::Value;
@@ -20,7 +18,7 @@ const TRIAL: &str = env!("CARGO_BIN_EXE_trial");
 
 /// Runs `trial` in `dir`, and expects one of these exit codes.
 fn trial(dir: &Path, words: &str, codes: &[i32]) -> Output {
-    let output = crate::watchdog::command(TRIAL).args(words.split(' ')).current_dir(dir).output().unwrap();
+    let output = watchdog::command(TRIAL).args(words.split(' ')).current_dir(dir).output().unwrap();
     assert!(codes.contains(&output.status.code().unwrap()), "trial {words}: {output:?}");
     output
 }

@@ -10,5 +10,3 @@ mod guests {
     mod repeating;
     mod survivors;
 }
-#[path = "../../../broker/env/tests/watchdog/mod.rs"]
-mod watchdog;

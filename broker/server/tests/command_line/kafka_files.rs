@@ -43,7 +43,7 @@ impl Node {
     }
 
     fn command(&self, words: &str) -> Command {
-        let mut command = crate::watchdog::command(env!("CARGO_BIN_EXE_broker"));
+        let mut command = watchdog::command(env!("CARGO_BIN_EXE_broker"));
         command.args(words.split_whitespace()).current_dir(&self.dir).env_clear();
         command
     }

@@ -24,7 +24,7 @@ impl Running {
     }
 
     fn limited(limit: &str, args: &[&str]) -> (Running, String) {
-        let mut shell = crate::watchdog::command("sh");
+        let mut shell = watchdog::command("sh");
         shell.args([
             "-c",
             &format!("ulimit {limit} && exec \"$@\""),
@@ -131,7 +131,7 @@ fn only_a_typo_is_reported_as_unknown() {
 fn a_relative_directory_is_formatted_once() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["format", "-t", CLUSTER, "-c", &properties(dir.path(), "log.dirs=data")];
-    let output = crate::watchdog::command(env!("CARGO_BIN_EXE_broker")).args(args).current_dir(&dir).output().unwrap();
+    let output = watchdog::command(env!("CARGO_BIN_EXE_broker")).args(args).current_dir(&dir).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&output.stdout).matches("formatted").count(), 1, "{output:?}");
 }
 

@@ -45,7 +45,7 @@ fn no_log_or_error_has_a_planted_secret() {
 #[test]
 fn a_container_names_the_variable_of_a_missing_secret() {
     for variable in ["KAFKA_SSL_KEYSTORE_FILENAME", "KAFKA_SSL_KEY_CREDENTIALS", "KAFKA_SSL_TRUSTSTORE_CREDENTIALS"] {
-        let mut container = crate::watchdog::command(env!("CARGO_BIN_EXE_broker"));
+        let mut container = watchdog::command(env!("CARGO_BIN_EXE_broker"));
         let refused =
             said(&container.arg("container").env("KAFKA_NODE_ID", "1").env(variable, "none").output().unwrap());
         assert!(refused.contains(variable) && refused.contains("/etc/kafka/secrets"), "{refused}");
@@ -56,7 +56,7 @@ fn a_container_names_the_variable_of_a_missing_secret() {
 fn no_name_of_a_client_forges_a_line_of_the_log() {
     use std::io::BufRead;
     let log = tempfile::NamedTempFile::new().unwrap();
-    let mut dev = crate::watchdog::command(env!("CARGO_BIN_EXE_broker"));
+    let mut dev = watchdog::command(env!("CARGO_BIN_EXE_broker"));
     dev.args("--log trace dev --brokers 1 --port 0 --format json".split(' ')).stderr(log.reopen().unwrap());
     let mut dev = super::operation::Running(dev.stdout(std::process::Stdio::piped()).spawn().unwrap());
     let ready = std::io::BufReader::new(dev.0.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();

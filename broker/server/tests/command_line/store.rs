@@ -31,7 +31,7 @@ fn mock(failing: &'static str, status: u16, code: &'static str) -> String {
 }
 
 fn start(url: &str, keys: &[&str]) -> Output {
-    let mut broker = crate::watchdog::command(env!("CARGO_BIN_EXE_broker"));
+    let mut broker = watchdog::command(env!("CARGO_BIN_EXE_broker"));
     broker.env_clear().env("AWS_METADATA_ENDPOINT", url).args(["dev", "--brokers", "1", "--port", "0"]);
     broker.arg("--override=remote.log.storage.system.enable=true");
     for setting in ["url=s3://bucket", &format!("endpoint={url}")].iter().chain(keys) {

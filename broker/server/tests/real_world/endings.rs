@@ -1,6 +1,6 @@
 //! A runtime that shuts down drops its tasks in any order, while others still run. None of those may spin on a closed channel.
 
-use super::{CLUSTER, CONTROLLER, Cluster, env, in_the_real_world, watchdog};
+use super::{CLUSTER, CONTROLLER, Cluster, env, in_the_real_world};
 use broker_env::{Completion, Disk, Env, Network, Objects, SharedEnv, Task, Timer};
 use broker_server::Broker;
 use broker_types::{MonoTime, Silent, WallTime};

@@ -31,7 +31,7 @@ pub fn with_config<F: Future<Output = ()>>(
     script: Script,
     test: impl FnOnce(Client, Arc<Seen>) -> F,
 ) {
-    crate::watchdog::watch();
+    watchdog::watch();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let env: Arc<dyn Env> = TokioEnv::new(runtime.handle().clone());
     let seen = Arc::new(Seen::default());

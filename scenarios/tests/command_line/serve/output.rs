@@ -17,7 +17,7 @@ fn everything(mut server: Server) -> Vec<(String, String)> {
     let output = server.process.take().unwrap().wait_with_output().unwrap();
     let mut all = vec![("stdout".to_owned(), [output.stdout, output.stderr].concat())];
     for words in ["-v replay run", "-v check run", "-v report run"] {
-        let mut command = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
+        let mut command = watchdog::command(env!("CARGO_BIN_EXE_trial"));
         let output = command.current_dir(server.dir.path()).args(words.split(' ')).output().unwrap();
         assert!(!output.stdout.is_empty(), "{words}: {output:?}");
         all.push((words.to_owned(), [output.stdout, output.stderr].concat()));

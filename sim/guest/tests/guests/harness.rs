@@ -25,7 +25,7 @@ pub static HABITS: LazyLock<String> = LazyLock::new(|| compile("habits", &["-rdy
 
 /// Has `real.txt`, `old/a` and `old/b`.
 pub fn folder() -> TempDir {
-    crate::watchdog::watch();
+    watchdog::watch();
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir(folder.path().join("old")).unwrap();
     for name in ["real.txt", "old/a", "old/b"] {

@@ -30,17 +30,15 @@ impl Folder {
     }
 
     fn command(&self, words: &str) -> Command {
-        let mut command = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
-        command.args(words.split(' ')).env("TRIAL_JOBS", "1").current_dir(&self.0);
+        let mut command = crate::user::trial(&self.0, words);
+        command.env("TRIAL_JOBS", "1");
         command
     }
 
     /// Returns stdout and stderr.
     #[track_caller]
     fn trial(&self, words: &str, code: i32) -> [String; 2] {
-        let output = self.command(words).output().unwrap();
-        assert_eq!(output.status.code(), Some(code), "{words}: {output:?}");
-        [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap())
+        crate::user::printed(self.command(words), code)
     }
 
     #[track_caller]

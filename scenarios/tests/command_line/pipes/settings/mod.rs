@@ -1,5 +1,6 @@
 //! `--set`, `--config` and `--max-memory`, from the command line to the stored run.
 
+use crate::user;
 use std::path::Path;
 
 const SCENARIO: &str = "name = 'own'\ncluster = { brokers = 1, controllers = 0 }\nrun.duration = '1sec'\n\
@@ -16,18 +17,14 @@ fn folder(more: &str) -> tempfile::TempDir {
 }
 
 /// Returns all output, without the shell's quotes.
-fn trial(folder: &Path, arguments: &str, code: i32) -> String {
-    let mut command = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
-    let output = command.args(arguments.split(' ')).current_dir(folder).output().expect("trial runs");
-    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).replace('\'', "");
-    assert_eq!(output.status.code(), Some(code), "{arguments}: {text}");
-    text
+fn unquoted_output(folder: &Path, arguments: &str, code: i32) -> String {
+    user::printed(user::trial(folder, arguments), code).concat().replace('\'', "")
 }
 
 #[test]
 fn a_stored_run_has_the_settings_but_no_passwords() {
     let folder = folder("");
-    let text = trial(folder.path(), &format!("run own.toml --seed 1 --out out {FLAGS}"), 0);
+    let text = unquoted_output(folder.path(), &format!("run own.toml --seed 1 --out out {FLAGS}"), 0);
     for part in [
         FLAGS,
         "applied: log.retention.hours, min.insync.replicas",
@@ -41,14 +38,14 @@ fn a_stored_run_has_the_settings_but_no_passwords() {
     assert!(stored.contains("\"min.insync.replicas\" = 2, \"unclean.leader.election.enable\" = true"), "{stored}");
     assert!(!stored.contains("hunter2") && !text.contains("hunter2"));
     std::fs::remove_file(folder.path().join("server.properties")).expect("removed");
-    trial(folder.path(), "replay out", 0);
+    unquoted_output(folder.path(), "replay out", 0);
 }
 
 #[test]
 fn a_campaign_repeats_a_failure_with_the_same_settings() {
     let folder = folder("[expect]\nby = { 1s = 'a-0.acked >= 9999' }");
     // Without the settings, the other process would have another fingerprint: exit code 12.
-    let text = trial(folder.path(), &format!("explore own.toml --seeds 1 --no-shrink {FLAGS}"), 10);
+    let text = unquoted_output(folder.path(), &format!("explore own.toml --seeds 1 --no-shrink {FLAGS}"), 10);
     assert!(text.contains(FLAGS), "{text}");
 }
 
@@ -56,8 +53,8 @@ fn a_campaign_repeats_a_failure_with_the_same_settings() {
 fn a_run_that_needs_too_much_memory_does_not_start() {
     let folder = folder("");
     for command in ["scenario check", "run", "explore"] {
-        let text = trial(folder.path(), &format!("{command} own.toml --max-memory 1MiB"), 14);
+        let text = unquoted_output(folder.path(), &format!("{command} own.toml --max-memory 1MiB"), 14);
         assert!(text.contains("--max-memory 65MiB"), "{text}");
     }
-    trial(folder.path(), "scenario check own.toml --max-memory 65MiB", 0);
+    unquoted_output(folder.path(), "scenario check own.toml --max-memory 65MiB", 0);
 }

@@ -1,8 +1,9 @@
 //! `trial shrink` with real runs.
 
+use crate::user::trial;
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use tempfile::TempDir;
 
 /// With any seed, the only replica loses its records. The clock has no part in it.
@@ -21,12 +22,6 @@ fn folder() -> TempDir {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("loss.toml"), LOSS).expect("a file");
     folder
-}
-
-fn trial(folder: &TempDir, words: &str) -> Command {
-    let mut trial = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
-    trial.args(words.split(' ')).current_dir(folder);
-    trial
 }
 
 fn json(folder: &TempDir, words: &str, code: i32) -> Value {
@@ -78,7 +73,7 @@ fn a_signal_leaves_a_file_that_fails() {
     let mut command = trial(&folder, "shrink loss.toml --seed 1 --out out --jobs 1");
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("trial starts");
     let progress = BufReader::new(child.stderr.take().expect("a pipe")).lines().nth(1);
-    crate::watchdog::command("sh").args(["-c", &format!("kill -INT {}", child.id())]).status().expect("sh runs");
+    watchdog::command("sh").args(["-c", &format!("kill -INT {}", child.id())]).status().expect("sh runs");
     let output = child.wait_with_output().expect("trial ends");
     assert!(progress.expect("a line").expect("text").starts_with("shrinking"));
     // On a busy machine, the search may end before the signal arrives.

@@ -1,7 +1,6 @@
-//! Fails a test that hangs, and prints its name. All tests with real sockets, runtimes or processes include this module.
+//! Fails a test that hangs, and prints its name. All tests with real sockets, runtimes or processes use this crate.
 //!
 //! A timeout inside a runtime is not enough: it needs a free worker, and it has ended when the runtime shuts down.
-#![allow(dead_code, reason = "each test uses a part of this module")]
 #![allow(clippy::disallowed_methods, reason = "it needs a real thread and real processes")]
 
 use std::cell::RefCell;
