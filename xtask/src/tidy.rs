@@ -2,6 +2,7 @@
 //!
 //! Each rule is a function from texts to findings, with tests.
 
+mod density;
 mod imports;
 mod manifests;
 mod prose;
@@ -102,6 +103,7 @@ fn check_all(texts: &BTreeMap<String, String>) -> Vec<Finding> {
         }
     }
     findings.extend(imports::check(texts));
+    findings.extend(density::check(texts));
     findings.extend(manifests::clippy_files(texts));
     findings.extend(catalog(texts));
     findings
