@@ -6,7 +6,6 @@ mod search;
 use super::selection::{bug_named, selected_bug};
 use super::{VIOLATED, progress};
 use crate::cli::{BugsCommand, Common, Format, Progress, wrapped};
-use broker_types::lean::LeanMap;
 use broker_types::planted::BUILT_IN;
 use checker::{CheckOutcome, Verdict};
 use reports::CheckLine;
@@ -18,7 +17,6 @@ use serde_json::{Value, json};
 use std::io::Write;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
 
 pub(super) fn bugs(command: &BugsCommand, common: &Common) -> ExitCode {
     let done = match command {
@@ -119,32 +117,19 @@ fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, E
     Ok(ExitCode::from(if found.is_some() { VIOLATED } else { 0 }))
 }
 
-/// Examines runs in order of their numbers until one finds the bug. Later runs that finish earlier have to wait, so that the
-/// result does not depend on the number of jobs.
+/// Examines runs in order of their numbers until one finds the bug.
 fn search(plan: &Arc<Plan>, check: Option<&str>, progress: Progress) -> (Summary, Option<Done>) {
-    let campaign = Campaign::start(plan.clone());
-    let mut waiting = LeanMap::new();
-    let (mut summary, mut next) = (Summary::default(), 0);
-    loop {
-        match campaign.next(Duration::from_secs(1)) {
-            Err(_) => return (summary, None),
-            Ok(None) => {}
-            Ok(Some(done)) => {
-                waiting.insert(done.k, done);
-            }
+    let mut summary = Summary::default();
+    for done in Campaign::start(plan.clone()).in_order() {
+        summary.take(&done);
+        if is_found(plan, check, &done) {
+            return (summary, Some(done));
         }
-        while let Some(done) = waiting.remove(&next) {
-            next += 1;
-            summary.take(&done);
-            if is_found(plan, check, &done) {
-                campaign.stop();
-                return (summary, Some(done));
-            }
-            if progress == Progress::Auto {
-                eprint!("\r\x1b[K{next} of {} seeds", plan.runs.unwrap_or_default());
-            }
+        if progress == Progress::Auto {
+            eprint!("\r\x1b[K{} of {} seeds", summary.runs, plan.runs.unwrap_or_default());
         }
     }
+    (summary, None)
 }
 
 /// Whether `check` fails in this run and the same seed passes without the bug. Other checks may find the bug in more seeds;

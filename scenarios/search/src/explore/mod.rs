@@ -35,5 +35,5 @@ pub use record::{Problem, Record};
 pub use reduction::Reduction;
 pub(crate) use running::COMPARED_ONE_IN;
 pub use running::Campaign;
-pub use running::in_parallel;
+pub use running::{in_order, in_parallel};
 pub use summary::{Failure, SCHEMA, Summary, Witness};

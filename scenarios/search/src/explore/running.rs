@@ -2,6 +2,7 @@
 
 use super::{Done, Ending, Plan};
 use crate::rerun::rerun;
+use broker_types::lean::LeanMap;
 use scenarios_runner::bench::real_time;
 use scenarios_runner::run::Options;
 use scenarios_spec::RunSpec;
@@ -31,6 +32,12 @@ impl Campaign {
     /// Starts no more runs. Those that have started still finish.
     pub fn stop(&self) {
         self.stop.store(true, Ordering::Relaxed);
+    }
+
+    /// The runs of a campaign without shards, by their numbers. Dropping the iterator ends the campaign.
+    #[doc(hidden)]
+    pub fn in_order(self) -> impl Iterator<Item = Done> {
+        in_order(self.done.into_iter().map(|done| (done.k, done)))
     }
 
     /// Returns the next finished run, or `Ok(None)` if none finishes within `wait`.
@@ -73,6 +80,18 @@ pub fn in_parallel<T: Send + 'static>(
         });
     }
     receiver
+}
+
+/// Puts numbered results in order, so that what follows from them does not depend on the number of jobs.
+pub fn in_order<T>(results: impl IntoIterator<Item = (u64, T)>) -> impl Iterator<Item = T> {
+    let mut results = results.into_iter();
+    let mut waiting = LeanMap::new();
+    (0..).map_while(move |next| {
+        while !waiting.contains_key(&next) {
+            waiting.extend([results.next()?]);
+        }
+        waiting.remove(&next)
+    })
 }
 
 /// Does run `k`, and catches a panic.

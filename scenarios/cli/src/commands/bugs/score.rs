@@ -22,9 +22,10 @@ pub(super) fn score(args: &ScoreArgs, common: &Common) -> Result<ExitCode, ExitC
     let bugs = if named.is_empty() { Bug::ALL } else { &named };
     selected_bug(Some(bugs[0].id()))?;
     let start = real_time();
-    let draw = |k, bugs: &[Bug]| {
-        let has_time = args.time.is_none_or(|time| real_time().saturating_sub(start) < time);
-        (k < args.runs && has_time).then(|| Draw::of_swarm(seed_of(args.campaign, k), bugs))
+    let ScoreArgs { time, runs, campaign, .. } = *args;
+    let draw = move |k, bugs: &[Bug]| {
+        let has_time = time.is_none_or(|time| real_time().saturating_sub(start) < time);
+        (k < runs && has_time).then(|| Draw::of_swarm(seed_of(campaign, k), bugs))
     };
     let is_shown = progress(common) != Progress::None;
     let scores = Scores::search(bugs, crate::commands::explore::jobs(args.jobs), draw, |scores| {

@@ -8,11 +8,12 @@ use broker_types::planted::Bug;
 use checker::Verdict;
 use scenarios_file::Scenario;
 use scenarios_runner::run::{Options, thread_cpu};
+use scenarios_search::explore::{in_order, in_parallel};
 use scenarios_search::swarm;
 use scenarios_spec::run;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// One run, with or without a bug.
@@ -103,34 +104,33 @@ impl Scores {
     pub(crate) fn search(
         bugs: &[Bug],
         jobs: usize,
-        draw: impl Fn(u64, &[Bug]) -> Option<Draw> + Sync,
-        report: impl Fn(&Scores) + Sync,
+        draw: impl Fn(u64, &[Bug]) -> Option<Draw> + Send + Sync + 'static,
+        report: impl Fn(&Scores),
     ) -> Scores {
-        let scores = Scores { bugs: bugs.iter().map(|bug| (*bug, Score::default())).collect(), ..Scores::default() };
-        let (shared, next) = (Mutex::new((scores, LeanMap::new())), AtomicU64::new(0));
-        let lock = || shared.lock().unwrap_or_else(PoisonError::into_inner);
-        let work = || {
-            loop {
-                let missing = lock().0.missing();
-                if missing.is_empty() {
-                    return;
-                }
-                let k = next.fetch_add(1, Ordering::Relaxed);
-                let Some(done) = draw(k, &missing) else { return };
-                let (scores, waiting) = &mut *lock();
-                waiting.insert(k, done);
-                while let Some(done) = waiting.remove(&scores.draws).filter(|_| !scores.missing().is_empty()) {
-                    scores.take(done);
-                    report(scores);
-                }
+        let mut scores =
+            Scores { bugs: bugs.iter().map(|bug| (*bug, Score::default())).collect(), ..Scores::default() };
+        let missing = Arc::new(Mutex::new(bugs.to_vec()));
+        let stop = Arc::new(AtomicBool::new(false));
+        let work = {
+            let missing = missing.clone();
+            let stop = stop.clone();
+            move |k| {
+                let bugs = missing.lock().unwrap_or_else(PoisonError::into_inner).clone();
+                let done = draw(k, &bugs);
+                stop.fetch_or(done.is_none(), Ordering::Relaxed);
+                Some((k, done?))
             }
         };
-        std::thread::scope(|scope| {
-            for _ in 0..jobs {
-                scope.spawn(work);
+
+        for done in in_order(in_parallel(jobs, None, &stop, work).into_iter().flatten()) {
+            scores.take(done);
+            report(&scores);
+            if scores.missing().is_empty() {
+                break;
             }
-        });
-        shared.into_inner().unwrap_or_else(PoisonError::into_inner).0
+            *missing.lock().unwrap_or_else(PoisonError::into_inner) = scores.missing();
+        }
+        scores
     }
 
     pub(crate) fn missing(&self) -> Vec<Bug> {
