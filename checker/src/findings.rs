@@ -1,5 +1,6 @@
 //! The results of all checks of one kind, collected while a run goes on.
 
+use crate::evidence::cite;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
 use crate::evidence::ledger::Reason;
@@ -119,8 +120,9 @@ impl Findings {
         source: Source<'_>,
         at_risk: &AtRisk,
         excuse: Option<Reason>,
-        proof: Proof,
+        proof: impl FnOnce() -> Proof,
     ) {
+        let proof = cite::proof(proof);
         if *at_risk == AtRisk::default() {
             return self.unless_excused(check, source, excuse, || proof);
         }

@@ -21,13 +21,15 @@ mod steps;
 mod verdict;
 mod white_box;
 
-pub use checker_histories::Proof;
 pub use checker_histories::readers::decode as decode_history;
 pub use checker_histories::{Conventions, Level};
+pub use checker_histories::{Facts, Proof, SubjectKind, Symptom};
 pub use evidence::answer::{
     Answer, DescribedGroup, DescribedMember, DescribedPartition, DescribedProducer, Found, LogAnswer, LogQuery,
 };
 pub use evidence::calls::{Call, CoordinatorAnswer, FetchedPartition, Received, Sent, VoterCall};
+#[doc(hidden)]
+pub use evidence::cite;
 pub use evidence::conditions::Conditions;
 pub use evidence::context::OutsideMember;
 pub use evidence::context::{

@@ -1,11 +1,12 @@
 //! The verdict on a whole run, and how checks of the registry fill their results.
 
+use crate::evidence::cite;
 use crate::evidence::context::{Allowed, Context};
 use crate::evidence::ledger::Reason;
 use crate::registry::CheckInfo;
 use broker_types::{Offset, TopicIdPartition};
-use checker_histories::Proof;
 pub use checker_histories::{AllowedFinding, CheckOutcome, CheckResult, Subject, Verdict, Violation};
+use checker_histories::{Facts, Proof};
 
 /// Results of the checks in the registry.
 pub(crate) trait KafkaCheckResult {
@@ -36,13 +37,11 @@ pub const WORK_LIMIT: &str = "work-limit";
 /// Only this many violations of a check are examined for [`Context::keeps_each_place`].
 const MAX_PLACED: u64 = 10_000;
 
-const DOCUMENTED: &str = "Kafka documents this as possible here (";
-
 impl Reason {
     /// The rule that would allow a violation, if its run allowed losses.
     #[must_use]
     pub fn of(violation: &Violation) -> Option<Reason> {
-        Reason::find(violation.evidence.last()?.strip_prefix(DOCUMENTED)?.split_once(')')?.0)
+        Reason::find(violation.facts.documented_by.as_ref()?)
     }
 }
 
@@ -90,8 +89,9 @@ fn record(
     ctx: &Context,
     excuse: Option<Reason>,
     at_ns: Option<u64>,
-    proof: &mut dyn FnMut() -> Proof,
+    write: &mut dyn FnMut() -> Proof,
 ) {
+    let proof = || cite::proof(write);
     match excuse {
         // Histories without a ledger keep their rule: `none` concerns only lost records.
         Some(reason) if ctx.allowed.counts(reason) || ctx.ledger.is_none() && !check.is_loss => {
@@ -99,8 +99,8 @@ fn record(
         }
         Some(reason) => {
             let mut proof = proof();
-            let why = format!("{DOCUMENTED}{reason}); this run allows no loss");
-            proof.evidence.push(why);
+            proof.evidence.push(format!("Kafka documents this as possible here ({reason}); this run allows no loss"));
+            proof.facts.documented_by = Some(reason.name().to_owned());
             result.violate(check.guarantee, proof, at_ns);
         }
         None if result.violations.len() < CheckResult::KEPT => result.violate(check.guarantee, proof(), at_ns),
@@ -112,7 +112,7 @@ fn record(
             let proof = proof();
             let is_there = |kept: &Violation| {
                 kept.by == proof.by
-                    && log_of(kept.subject.as_ref(), &kept.evidence) == log_of(proof.subject.as_ref(), &proof.evidence)
+                    && log_of(kept.subject.as_ref(), &kept.facts) == log_of(proof.subject.as_ref(), &proof.facts)
             };
             match result.violations.iter().any(is_there) {
                 true => result.violate(check.guarantee, proof, at_ns),
@@ -123,9 +123,9 @@ fn record(
     }
 }
 
-/// The log that a finding is about. Without a subject, its evidence may begin with that name.
-fn log_of<'a>(subject: Option<&'a Subject>, evidence: &'a [String]) -> Option<&'a str> {
-    subject.map(|subject| subject.log.as_str()).or_else(|| evidence.first()?.split(' ').next()?.strip_suffix(':'))
+/// The log that a finding is about.
+fn log_of<'a>(subject: Option<&'a Subject>, facts: &'a Facts) -> Option<&'a String> {
+    subject.map(|subject| &subject.log).or(facts.partitions.first())
 }
 
 /// The proof of a violation that is about one record, or about a whole partition.
@@ -136,7 +136,7 @@ pub(crate) fn about(
     evidence: Vec<String>,
 ) -> Proof {
     let offset = offset.into().map(|offset| offset.0);
-    Proof { subject: Some(Subject { log: ctx.partition_name(partition), offset }), by: None, evidence }
+    Proof { subject: Some(Subject { log: ctx.partition_name(partition), offset }), ..evidence.into() }
 }
 
 /// What a run got done, beside what its checks say.
@@ -193,7 +193,9 @@ mod tests {
         let (ctx, mut result) =
             (Context { keeps_each_place: true, ..Context::default() }, CheckResult::new("lost-write"));
         for log in ["a-0"; 50].into_iter().chain(["a-1"; 2]) {
-            result.find(crate::registry::LOST_WRITE, &ctx, None, None, || vec![format!("{log}: lost")]);
+            result.find(crate::registry::LOST_WRITE, &ctx, None, None, || {
+                vec![cite::partition(log.to_owned()) + ": lost"]
+            });
         }
         assert_eq!((result.violations_in_all, result.violations.len()), (52, CheckResult::KEPT + 1));
         assert_eq!(result.violations[CheckResult::KEPT].evidence, ["a-1: lost"]);

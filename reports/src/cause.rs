@@ -1,6 +1,6 @@
 //! What broke in a run, and why: the first violation in time, the life of its record, and what followed from it.
 
-use crate::account::{Entry, Kind};
+use crate::account::{Account, Entry, Kind};
 use crate::allowed::MISSING;
 use crate::fault::{merged, phrase};
 use crate::life::{Step, life};
@@ -77,6 +77,15 @@ pub fn documented_reason(report: &RunReport) -> Option<Reason> {
     Reason::of(first(report)?)
 }
 
+/// That rule as a sentence, with advice.
+#[doc(hidden)]
+#[must_use]
+pub fn documented_rule(report: &RunReport) -> Option<String> {
+    let reason = documented_reason(report)?;
+    let advice = crate::advice(report, reason);
+    Some(format!("Kafka documents this ({reason}), but the scenario does not allow it.{advice}"))
+}
+
 /// The check that explains a failure. It is the first that was violated, unless that is a symptom of lost records.
 #[must_use]
 pub fn first_check(report: &RunReport) -> Option<&str> {
@@ -92,12 +101,12 @@ pub const NO_NODE_FAILURE: &str = "no-node-failure";
 pub const NO_EXCEPTION: &str = "no-exception";
 pub const NO_DEADLOCK: &str = "no-deadlock";
 /// Begins the last line of their evidence.
-pub const GROUPED_AS: &str = "grouped as: ";
+pub const GROUPED_AS: &str = checker::cite::GROUPED_AS;
 
 /// What a failure inside a node has in common with others: `NullPointerException in Partition.makeLeader`.
 #[must_use]
 pub fn group_of(violation: &Violation) -> Option<&str> {
-    violation.evidence.last()?.strip_prefix(GROUPED_AS)
+    violation.facts.grouped_as.as_deref()
 }
 
 /// The group of the violation that explains a failure, if it has one.
@@ -246,8 +255,8 @@ fn rank(violation: &Violation) -> (u64, Option<Evidence>, bool, bool) {
     )
 }
 
-/// What the first violation means for clients, if another check shows that for the same record; otherwise what it is.
-fn sentence(report: &RunReport, first: &Violation) -> String {
+/// The violation that shows what `first` means for clients, if there is one for the same record.
+fn as_clients_saw<'a>(report: &'a RunReport, first: &'a Violation) -> &'a Violation {
     let is_for_clients = |violation: &&Violation| {
         let check = CheckInfo::find(&violation.check);
         violation.subject.is_some()
@@ -256,19 +265,34 @@ fn sentence(report: &RunReport, first: &Violation) -> String {
     };
     // The registry has the worst ones first.
     let severity = |violation: &&Violation| CHECKS.iter().position(|check| check.id == violation.check);
-    let shown = report.violations.iter().filter(is_for_clients).min_by_key(severity).unwrap_or(first);
+    report.violations.iter().filter(is_for_clients).min_by_key(severity).unwrap_or(first)
+}
+
+fn violations_of(report: &RunReport, ids: &[&str]) -> u64 {
+    report.checks.iter().filter(|check| ids.contains(&check.id.as_str())).map(|check| check.violations).sum()
+}
+
+/// The only entry about lost records, if the sentence of the failure already has their number.
+pub(crate) fn stated_entry<'a>(report: &RunReport, account: &'a Account) -> Option<&'a Entry> {
+    let shown = as_clients_saw(report, first(report)?);
+    let lost = account.total(Kind::Lost);
+    let is_stated = lost > 1 && is_loss(shown) && violations_of(report, &MISSING) >= lost;
+    account.worst(Kind::Lost).filter(|entry| is_stated && entry.amount == lost)
+}
+
+fn sentence(report: &RunReport, first: &Violation) -> String {
+    let shown = as_clients_saw(report, first);
     let what = CheckInfo::find(&shown.check).map_or(shown.guarantee.as_str(), |check| check.failure);
-    let place = match &shown.subject {
-        Some(Subject { log, offset: Some(offset) }) => format!(": {log}, offset {offset}"),
-        Some(Subject { log, offset: None }) => format!(": {log}"),
+    let place_after = |words: &str| match &shown.subject {
+        Some(Subject { log, offset: Some(offset) }) => format!("{words}{log}, offset {offset}"),
+        Some(Subject { log, offset: None }) => format!("{words}{log}"),
         None => String::new(),
     };
-    let (what, account) = (what.trim_end_matches('.'), report.account());
-    let violations = |ids: &[&str]| {
-        report.checks.iter().filter(|check| ids.contains(&check.id.as_str())).map(|check| check.violations).sum::<u64>()
-    };
-    let (lost, twice) = (violations(&MISSING).min(account.total(Kind::Lost)), violations(&["duplicate"]));
-    let first = place.replacen(": ", ", the first in ", 1);
+    let [place, first] = [": ", ", the first in "].map(place_after);
+    let what = what.trim_end_matches('.');
+
+    let lost = violations_of(report, &MISSING).min(report.account().total(Kind::Lost));
+    let twice = violations_of(report, &["duplicate"]);
     let is_blind = report.violations.iter().any(|one| Reason::of(one) == Some(Reason::AcksZero));
     let gone = format!(
         "{} {} gone",

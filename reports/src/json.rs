@@ -85,6 +85,7 @@ pub(crate) fn finding(violation: &Violation) -> Value {
         "guarantee": violation.guarantee,
         "subject": violation.subject.as_ref().map(ToString::to_string),
         "evidence": violation.evidence,
+        "facts": violation.facts,
         "at_ms": violation.at_ns.map(|ns| ns / 1_000_000),
     })
 }

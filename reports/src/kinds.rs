@@ -109,19 +109,21 @@ pub fn without_names(kind: &str) -> String {
 
 /// The sort of log, the errors, and the rule that would allow it.
 fn symptom(report: &RunReport, violation: &Violation) -> String {
-    let place = violation.subject.as_ref().map(|subject| match subject.log.rsplit_once(' ') {
-        Some((sort, _)) => format!("of a {sort}"),
-        None if subject.log.rsplit_once('-').is_some_and(|(topic, _)| is_kafkas(topic)) => {
-            format!("in {}", subject.log.trim_end_matches(|one: char| one == '-' || one.is_ascii_digit()))
-        }
-        None => "in a topic".to_owned(),
+    let facts = &violation.facts;
+    let place = violation.subject.as_ref().map(|subject| match (facts.subject_kind, subject.log.rsplit_once('-')) {
+        (Some(kind), _) => format!("of a {}", kind.noun()),
+        (None, Some((topic, _))) if is_kafkas(topic) => format!("in {topic}"),
+        (None, _) => "in a topic".to_owned(),
     });
-    let words =
-        violation.evidence.iter().flat_map(|line| line.split(|one: char| !one.is_ascii_alphanumeric() && one != '_'));
+
+    // A tested program prints the names of errors, but also those of its topics and groups.
     let timeline = &report.timeline;
     let names = timeline.topics.values().chain(timeline.coordinated.keys().map(|(_, name)| name));
     let names: BTreeSet<&str> = names.flat_map(|name| name.split(['-', '.'])).collect();
-    let errors: BTreeSet<&str> = words.filter(|word| is_error(word) && !names.contains(word)).collect();
+    let is_separator = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
+    let printed = facts.quoted.iter().flat_map(|line| line.split(is_separator)).filter(|word| !names.contains(word));
+    let errors: BTreeSet<&str> =
+        printed.chain(facts.errors.iter().map(String::as_str)).filter(|word| is_error(word)).collect();
 
     let parts = place
         .into_iter()
@@ -140,7 +142,9 @@ pub fn kinds_of(report: &RunReport) -> BTreeMap<String, bool> {
     for (index, violation) in report.violations.iter().enumerate() {
         match (known.get(index).and_then(Option::as_ref), group_of(violation)) {
             (Some(bug), _) => _ = kinds.insert(format!("{KNOWN}{bug}"), true),
-            (None, Some(group)) => _ = kinds.insert(format!("{}: {group}", violation.check), group.contains(" in ")),
+            (None, Some(group)) => {
+                _ = kinds.insert(format!("{}: {group}", violation.check), violation.facts.code_location.is_some())
+            }
             (None, None) => others.push(violation),
         }
     }

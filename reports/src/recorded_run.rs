@@ -42,6 +42,7 @@ struct Finding {
     subject: Option<String>,
     evidence: Vec<String>,
     at_ms: Option<u64>,
+    facts: Option<Box<checker::Facts>>,
 }
 
 /// The findings of one check.
@@ -55,10 +56,18 @@ fn findings(all: &[Finding], check: &str) -> Vec<Violation> {
         guarantee: one.guarantee.clone(),
         subject: one.subject.as_deref().map(subject),
         by: None,
+        facts: one.facts.clone().unwrap_or_default(),
         evidence: one.evidence.clone(),
         at_ns: one.at_ms.map(|ms| ms.saturating_mul(1_000_000)),
     };
-    all.iter().filter(|one| one.check == check).map(violation).collect()
+    let typed = |finding: &Finding| {
+        let mut violation = violation(finding);
+        if finding.facts.is_none() {
+            crate::stored::old_evidence::add_facts(&mut violation);
+        }
+        violation
+    };
+    all.iter().filter(|one| one.check == check).map(typed).collect()
 }
 
 /// Adds the recorded results of a run to the judgement of its history. Checks of the history keep their new results.

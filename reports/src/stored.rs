@@ -3,6 +3,7 @@
 //! Fields and variants are stored by name, so a build that has more of them still reads the file. A new field needs
 //! `#[serde(default)]` unless it is an `Option`, and a renamed one an alias. Any other change needs a new version.
 
+pub(crate) mod old_evidence;
 mod old_targets;
 
 use crate::RunReport;
@@ -19,9 +20,9 @@ const MAX_HEADER_BYTES: u64 = 1024;
 #[derive(Serialize, Deserialize)]
 struct Header {
     timeline_version: u32,
-    /// False up to 0.3.0, whose faults have their targets only in words.
+    /// False up to 0.3.0, whose faults and violations have their facts only in words.
     #[serde(default)]
-    has_hits: bool,
+    is_typed: bool,
 }
 
 /// Why a stored run cannot be read.
@@ -53,7 +54,7 @@ impl std::error::Error for ReadError {}
 /// Those of `file`.
 pub fn write(report: &RunReport, file: &mut dyn Write) -> io::Result<()> {
     let mut text = BufWriter::new(GzEncoder::new(file, Compression::new(2)));
-    serde_json::to_writer(&mut text, &Header { timeline_version: VERSION, has_hits: true })?;
+    serde_json::to_writer(&mut text, &Header { timeline_version: VERSION, is_typed: true })?;
     text.write_all(b"\n")?;
     serde_json::to_writer(&mut text, report)?;
     text.write_all(b"\n")?;
@@ -79,7 +80,8 @@ pub fn read(file: &mut dyn Read, max_bytes: u64) -> Result<RunReport, ReadError>
         return Err(ReadError::TooLarge);
     }
     let mut report: RunReport = serde_json::from_str(std::str::from_utf8(&rest).map_err(invalid)?).map_err(invalid)?;
-    if !header.has_hits {
+    if !header.is_typed {
+        report.violations.iter_mut().for_each(old_evidence::add_facts);
         for fault in &mut report.timeline.faults {
             fault.hit = old_targets::parse(&fault.kind, &fault.target);
         }

@@ -35,7 +35,7 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
     let limits: String =
         cause::exceeded_limits(report).iter().map(|line| paint.head(&wrapped(line, 2)) + "\n").collect();
 
-    let mut application = timeline.application.iter().peekable();
+    let mut application = timeline.application.iter();
     match cause::cause(report, verbose) {
         Some(cause) => {
             self::cause(&mut text, &cause, &paint);
@@ -43,7 +43,7 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             if verbose {
                 results(&mut text);
             } else {
-                let stated = account.stated_by(&cause.sentence);
+                let stated = cause::stated_entry(report, &account);
                 text.push_str(&account.render(false, stated, &|sentence| paint.warn(sentence)));
                 allowed_reasons(&mut text, &report.checks);
             }
@@ -55,7 +55,11 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             if let Some(answer) = answer::answer(report) {
                 let _ = writeln!(text, "{}", wrapped(&printable_line(&answer), 2));
             }
-            if let Some(line) = application.next_if(|line| line.starts_with(crate::guests::CHECK_PASSED)) {
+            // The result of the application's own check is its first line.
+            let own_check = report.checks.iter().find(|check| check.id == cause::OWN_CHECK);
+            if own_check.is_some_and(|check| check.opportunities > 0 && check.violations == 0)
+                && let Some(line) = application.next()
+            {
                 let _ = writeln!(text, "{}", wrapped(&printable_line(line), 2));
             }
             if let Some(sentence) = crate::coverage::sentence(report).filter(|_| report.verdict == Verdict::Pass) {
@@ -475,6 +479,7 @@ mod tests {
     fn violated() -> RunReport {
         let guarantee = "An acknowledged record stays readable: no reader passes its offset without getting it.";
         let violation = |record: &str| Violation {
+            facts: Box::default(),
             check: "lost-write".to_owned(),
             guarantee: guarantee.to_owned(),
             subject: Some(checker::Subject { log: "orders-0".to_owned(), offset: Some(17) }),

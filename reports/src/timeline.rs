@@ -49,6 +49,10 @@ pub struct Timeline {
     /// Sentences about outside clients and their command.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub application: Vec<String>,
+    /// Those of its sentences that a summary of a failure must not leave out.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub caveats: Vec<String>,
     /// The command, if it ran inside the simulated world.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guests: Option<crate::guests::Guests>,

@@ -6,6 +6,7 @@
 
 pub mod cycles;
 pub mod dependency_graph;
+mod facts;
 pub mod levels;
 pub mod linearizability;
 mod list_append;
@@ -13,6 +14,7 @@ mod model;
 pub mod readers;
 mod verdict;
 
+pub use facts::{Facts, SubjectKind, Symptom};
 pub use levels::Level;
 pub use model::{Conventions, Model, judge, judge_with};
 pub use readers::Outcome;

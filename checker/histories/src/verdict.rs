@@ -1,5 +1,6 @@
 //! The results of checks, and the verdict that follows from them.
 
+use crate::facts::Facts;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -97,6 +98,7 @@ pub struct Proof {
     pub by: Option<String>,
     /// See [`Violation::evidence`].
     pub evidence: Vec<String>,
+    pub facts: Box<Facts>,
 }
 
 impl From<Vec<String>> for Proof {
@@ -119,6 +121,8 @@ pub struct Violation {
     pub evidence: Vec<String>,
     /// The time of the violation in nanoseconds of simulated time; `None` if it only shows at the end.
     pub at_ns: Option<u64>,
+    #[serde(default)]
+    pub facts: Box<Facts>,
 }
 
 impl CheckResult {
@@ -170,8 +174,8 @@ impl CheckResult {
         }
     }
 
-    fn finding(&self, guarantee: &str, Proof { subject, by, evidence }: Proof, at_ns: Option<u64>) -> Violation {
-        Violation { check: self.id.clone(), guarantee: guarantee.to_owned(), subject, by, evidence, at_ns }
+    fn finding(&self, guarantee: &str, Proof { subject, by, evidence, facts }: Proof, at_ns: Option<u64>) -> Violation {
+        Violation { check: self.id.clone(), guarantee: guarantee.to_owned(), subject, by, evidence, at_ns, facts }
     }
 
     pub fn violate(&mut self, guarantee: &str, proof: impl Into<Proof>, at_ns: Option<u64>) {

@@ -5,6 +5,7 @@
 
 mod listed;
 
+use crate::evidence::cite;
 use crate::evidence::history::{SessionId, SimTime, ValueId};
 use crate::evidence::ledger::LedgerEntry;
 use crate::evidence::rule::Rule;
@@ -484,22 +485,18 @@ impl Context {
     /// `orders-0`, or the topic's id if its name is unknown.
     #[must_use]
     pub fn partition_name(&self, partition: TopicIdPartition) -> String {
-        if partition == TopicIdPartition::METADATA {
-            return "__cluster_metadata-0".to_owned();
-        }
-        if let Some(source) = &self.source {
-            return source.partitions[partition.partition as usize].clone();
-        }
-        match self.topics.get(&partition.topic) {
-            Some(name) => format!("{name}-{}", partition.partition),
-            None => partition.to_string(),
-        }
+        cite::partition(match (&self.source, self.topics.get(&partition.topic)) {
+            _ if partition == TopicIdPartition::METADATA => "__cluster_metadata-0".to_owned(),
+            (Some(source), _) => source.partitions[partition.partition as usize].clone(),
+            (None, Some(name)) => format!("{name}-{}", partition.partition),
+            (None, None) => partition.to_string(),
+        })
     }
 
     /// `broker-1`, or `node 1` if its name is unknown.
     #[must_use]
     pub fn node_name(&self, node: NodeId) -> String {
-        self.nodes.get(&node).cloned().unwrap_or_else(|| format!("node {node}"))
+        cite::node(self.nodes.get(&node).cloned().unwrap_or_else(|| format!("node {node}")))
     }
 
     /// `member-2`, or `session 9` if its name is unknown.
@@ -533,5 +530,6 @@ impl Context {
 /// Formats a time as seconds: `12.345s`.
 #[must_use]
 pub(crate) fn seconds(at: SimTime) -> String {
+    cite::with(|facts| facts.latest_ns = facts.latest_ns.max(Some(at.0)));
     format!("{}.{:03}s", at.0 / 1_000_000_000, at.0 / 1_000_000 % 1000)
 }

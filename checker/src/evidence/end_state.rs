@@ -187,6 +187,8 @@ pub struct Canary {
     pub what: String,
     /// The error; `None` if the request succeeded.
     pub error: Option<String>,
+    /// The code of that error, if a broker has returned one.
+    pub code: Option<broker_types::ErrorCode>,
     pub awaited: Awaited,
 }
 

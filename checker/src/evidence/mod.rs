@@ -2,6 +2,7 @@
 
 pub(crate) mod answer;
 pub(crate) mod calls;
+pub mod cite;
 pub(crate) mod conditions;
 pub(crate) mod context;
 pub(crate) mod end_state;

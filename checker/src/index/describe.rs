@@ -1,6 +1,7 @@
 //! Operations as evidence shows them: one line each.
 
 use super::{Index, Seen};
+use crate::evidence::cite;
 use crate::evidence::context::Context;
 use crate::evidence::history::{Acks, Assign, ConfigAsk, Op, OpKind, Outcome, Revoke, TopicAsk};
 use broker_types::{Offset, TopicIdPartition};
@@ -32,7 +33,7 @@ impl Index<'_> {
             }
             kind => {
                 let (what, error) = describe_request(ctx, kind);
-                let error = error.map_or(String::new(), |error| format!(" ({error})"));
+                let error = error.map_or(String::new(), |error| format!(" ({})", cite::error_name(error)));
                 let outcome = match op.outcome {
                     Outcome::Ok => "",
                     Outcome::Fail => ", rejected",
@@ -60,7 +61,8 @@ impl Index<'_> {
             (Outcome::Ok, None) => "acknowledged".to_owned(),
             (outcome, returned) => {
                 let word = if outcome == Outcome::Fail { "rejected" } else { "outcome unknown" };
-                let error = send.error.as_deref().map_or(String::new(), |error| format!(" ({error})"));
+                let error =
+                    send.error.as_deref().map_or(String::new(), |error| format!(" ({})", cite::error_name(error)));
                 let when = returned.map_or(", never returned".to_owned(), |at| format!(" at {}", ctx.time(at)));
                 format!("{word}{error}{when}")
             }
@@ -112,8 +114,11 @@ fn describe_request<'a>(ctx: &Context, kind: &'a OpKind) -> (String, Option<&'a 
     match kind {
         OpKind::InitProducer(init) => {
             let producer = init.producer.map(|(id, epoch)| format!(" as producer {id} with epoch {epoch}"));
-            let what =
-                format!("initialized transactional id {}{}", init.transactional_id, producer.unwrap_or_default());
+            let what = format!(
+                "initialized transactional id {}{}",
+                cite::transactional_id(&init.transactional_id),
+                producer.unwrap_or_default()
+            );
             (what, init.error.as_deref())
         }
         OpKind::EndTransaction(end) => {
@@ -123,23 +128,28 @@ fn describe_request<'a>(ctx: &Context, kind: &'a OpKind) -> (String, Option<&'a 
         OpKind::CommitOffsets(commit) => {
             let offsets = list(&commit.offsets, |(at, to)| format!("{} offset {to}", ctx.partition_name(*at)));
             let generation = commit.generation.map_or(String::new(), |number| format!(" in generation {number}"));
-            (format!("committed for group {}{generation}: {offsets}", commit.group), commit.error.as_deref())
+            (
+                format!("committed for group {}{generation}: {offsets}", cite::group(&commit.group)),
+                commit.error.as_deref(),
+            )
         }
         OpKind::FetchOffsets(fetch) => {
             let offsets = list(&fetch.offsets, |(at, offset)| {
                 let offset = offset.map_or("no offset".to_owned(), |offset| format!("offset {offset}"));
                 format!("{} {offset}", ctx.partition_name(*at))
             });
-            (format!("fetched the committed offsets of group {}: {offsets}", fetch.group), None)
+            (format!("fetched the committed offsets of group {}: {offsets}", cite::group(&fetch.group)), None)
         }
         OpKind::Assign(Assign { group, generation, partitions, instance, .. }) => {
+            let group = cite::group(group);
             let partitions = list(partitions, |at| ctx.partition_name(*at));
             let instance = instance.as_ref().map_or(String::new(), |instance| format!(" as instance {instance}"));
             (format!("got its assignment in group {group}, generation {generation}{instance}: {partitions}"), None)
         }
-        OpKind::Revoke(Revoke { group, partitions }) => {
-            (format!("gave up in group {group}: {}", list(partitions, |at| ctx.partition_name(*at))), None)
-        }
+        OpKind::Revoke(Revoke { group, partitions }) => (
+            format!("gave up in group {}: {}", cite::group(group), list(partitions, |at| ctx.partition_name(*at))),
+            None,
+        ),
         OpKind::Stop => ("stopped".to_owned(), None),
         OpKind::Topic(request) => {
             let name = &request.name;

@@ -3,6 +3,7 @@
 //! One slow operation proves nothing, because it can wait behind others. So the check measures how long a kind of work was tried
 //! without any success.
 
+use crate::evidence::cite;
 use crate::evidence::context::Context;
 use crate::evidence::history::{OpKind, Outcome, SessionId, SimTime};
 use crate::evidence::summary::Scope;
@@ -10,6 +11,7 @@ use crate::index::Index;
 use crate::registry::CLIENT_PROGRESS;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::lean::{LeanMap, LeanSort};
+use checker_histories::SubjectKind;
 use checker_histories::{Proof, Subject};
 
 use std::time::Duration;
@@ -130,13 +132,14 @@ fn between(from: SimTime, to: SimTime) -> Duration {
 }
 
 fn proof(index: &Index<'_>, ctx: &Context, wait: &Wait<'_>, (from, to): (SimTime, SimTime), limit: Duration) -> Proof {
-    let (work, log) = match wait.scope {
-        Scope::Partition(partition) => ("write to", ctx.partition_name(partition)),
-        Scope::Group(group) => (if wait.is_rebalance { "rebalance of" } else { "commit of" }, format!("group {group}")),
-        Scope::TransactionalId(id) => ("request of", format!("transactional id {id}")),
+    let (work, subject) = match wait.scope {
+        Scope::Partition(partition) => ("write to", Subject { log: ctx.partition_name(partition), offset: None }),
+        Scope::Group(group) if wait.is_rebalance => ("rebalance of", cite::subject(SubjectKind::Group, group)),
+        Scope::Group(group) => ("commit of", cite::subject(SubjectKind::Group, group)),
+        Scope::TransactionalId(id) => ("request of", cite::subject(SubjectKind::TransactionalId, id)),
     };
     let evidence = vec![
-        format!("no {work} {log} succeeded from {} to {}", ctx.time(wait.from), ctx.time(wait.to)),
+        format!("no {work} {subject} succeeded from {} to {}", ctx.time(wait.from), ctx.time(wait.to)),
         format!(
             "no fault had an effect from {} to {}, and the settings allow {:.1} s",
             ctx.time(from),
@@ -145,7 +148,7 @@ fn proof(index: &Index<'_>, ctx: &Context, wait: &Wait<'_>, (from, to): (SimTime
         ),
         index.describe(ctx, wait.op),
     ];
-    Proof { subject: Some(Subject { log, offset: None }), by: None, evidence }
+    Proof { subject: Some(subject), ..evidence.into() }
 }
 
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {

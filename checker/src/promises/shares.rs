@@ -23,7 +23,7 @@ pub(crate) struct Consumption {
     /// Fetches without a response. Each may have spent one delivery.
     pub(crate) unanswered: i64,
     /// The cases of `share-settled`, with the evidence of those that failed. The end of the run shows whether a loss reaches them.
-    pub(crate) deliveries: Vec<(SimTime, Option<Vec<String>>)>,
+    pub(crate) deliveries: Vec<(SimTime, Option<checker_histories::Proof>)>,
 }
 
 impl Consumption {

@@ -4,12 +4,14 @@ pub(crate) mod cleanup;
 mod indexes;
 mod producers;
 
+use crate::evidence::cite;
 use crate::evidence::context::Context;
 use crate::evidence::end_state::{BatchEnd, ReplicaEnd};
 use crate::evidence::rule::Rule;
 use crate::findings::Findings;
 use crate::registry::{CheckInfo, EPOCH_CACHE, INDEX_ENTRIES, LOG_READABLE, PRODUCER_SNAPSHOT};
 use broker_types::{LeaderEpoch, Offset, TopicIdPartition};
+use checker_histories::Symptom;
 
 /// Checks the files of every replica of a partition.
 pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &Context, out: &mut Findings) {
@@ -22,6 +24,13 @@ pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &
             out.opportunity(check, opportunities);
             let Some(wrong) = wrong else { return };
             out.find(check, ctx, None, None, || {
+                let pair = first_overlap(replica, is_abandoned);
+                if check.id == LOG_READABLE.id
+                    && replica.damage.is_none()
+                    && pair.is_some_and(|pair| is_torn(pair[1].base, pair[0].last))
+                {
+                    cite::symptom(Symptom::TornOffset);
+                }
                 let (name, node) = (ctx.partition_name(partition), ctx.node_name(replica.node));
                 vec![format!("{name} on {node}: {wrong}")]
             });
@@ -62,13 +71,23 @@ fn describe(batch: &BatchEnd) -> String {
     format!("batch {}..={} of leader epoch {}", batch.base, batch.last, batch.leader_epoch)
 }
 
-/// Finds batches that do not continue the log. Any epoch may follow a batch that `is_abandoned`.
+/// Whether a batch has the offset that was due, with zeros in place of its first bytes. A sector can end anywhere in that field.
+fn is_torn(found: Offset, previous: Offset) -> bool {
+    let due = previous.0.saturating_add(1);
+    found.0 < due && (0..8).any(|kept| due % (1 << (8 * kept)) == found.0)
+}
+
+/// Any epoch may follow a batch that `is_abandoned`.
+fn first_overlap(replica: &ReplicaEnd, is_abandoned: impl Fn(&BatchEnd) -> bool) -> Option<&[BatchEnd]> {
+    replica.batches.windows(2).find(|pair| {
+        pair[1].base <= pair[0].last || pair[1].leader_epoch < pair[0].leader_epoch && !is_abandoned(&pair[0])
+    })
+}
+
+/// Finds batches that do not continue the log.
 fn wrong_order(replica: &ReplicaEnd, is_abandoned: impl Fn(&BatchEnd) -> bool) -> Option<String> {
     let reversed = replica.batches.iter().find(|batch| batch.last < batch.base);
-    let overlaps = |pair: &&[BatchEnd]| {
-        pair[1].base <= pair[0].last || pair[1].leader_epoch < pair[0].leader_epoch && !is_abandoned(&pair[0])
-    };
-    let pair = replica.batches.windows(2).find(overlaps);
+    let pair = first_overlap(replica, is_abandoned);
     let past = replica.batches.last().filter(|last| last.last >= replica.log_end);
     reversed
         .map(|batch| format!("{} has a last offset below its first", describe(batch)))
@@ -112,4 +131,15 @@ fn wrong_epoch_starts(
         }
     }
     None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_offset_without_its_first_bytes_is_torn() {
+        let torn = [0, 94, 95, 605, 606].map(|base| is_torn(Offset(base), Offset(605)));
+        assert_eq!(torn, [true, true, false, false, false]);
+    }
 }

@@ -3,6 +3,7 @@
 mod claims;
 
 use super::WhiteBox;
+use crate::evidence::cite;
 use crate::evidence::context::seconds;
 use crate::evidence::summary::Scope;
 use crate::findings::Source;
@@ -18,6 +19,8 @@ use crate::{Call, ShareCall, ShareDuty, SharedPart, SimTime};
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{Acknowledgement, CoordinatorFact, ShareEvent, ShareKey, StoredShare, Unlock};
 use broker_types::{CoordinatorKind, ErrorCode, GroupId, MemberId, NodeId, Observation, Offset, TopicId};
+use checker_histories::Proof;
+use checker_histories::Symptom;
 
 /// No connection is closed for being idle this long, in nanoseconds.
 const BRIEF_PAUSE: u64 = 500_000_000;
@@ -39,7 +42,7 @@ pub(super) struct Shares {
     pub(super) reset: LeanSet<GroupId>,
     duties: LeanMap<GroupId, ShareDuty>,
     /// The cases of `share-skipped`.
-    ends: Vec<(ShareKey, Option<Vec<String>>)>,
+    ends: Vec<(ShareKey, Option<Proof>)>,
 }
 
 #[derive(Clone, Debug)]
@@ -188,19 +191,21 @@ impl WhiteBox {
                 Some(error @ (ErrorCode::ShareSessionNotFound | ErrorCode::InvalidShareSessionEpoch)),
                 Some((last, _)),
             ) => {
-                let what = format!(
-                    "{} answered {} of share group {} with {} at {}",
-                    self.ctx.node_name(call.broker),
-                    answer.member,
-                    answer.group,
-                    error.name(),
-                    seconds(call.ended)
-                );
+                let what = || {
+                    format!(
+                        "{} answered {} of share group {} with {} at {}",
+                        self.ctx.node_name(call.broker),
+                        answer.member,
+                        cite::group(&answer.group),
+                        cite::error(error),
+                        seconds(call.ended)
+                    )
+                };
                 let why = format!(
                     "its session was open at {}, and nothing has disturbed the cluster since",
                     seconds(last.ended)
                 );
-                self.findings.find(SHARE_ANSWERS, &self.ctx, None, Some(call.ended), || vec![what, why]);
+                self.findings.find(SHARE_ANSWERS, &self.ctx, None, Some(call.ended), || vec![what(), why]);
             }
             _ => {}
         }
@@ -217,7 +222,7 @@ impl WhiteBox {
                 format!(
                     "{} of share group {} asked {} for {} at {}",
                     answer.member,
-                    key.group,
+                    cite::group(&key.group),
                     ctx.node_name(call.broker),
                     ctx.partition_name(key.partition),
                     seconds(call.sent)
@@ -258,10 +263,12 @@ impl WhiteBox {
             consumed.deliveries.push((
                 call.ended,
                 again.map(|(offset, at)| {
-                    evidence(format!(
-                        "it got offset {offset}, which was accepted or rejected with success at {}",
-                        seconds(at)
-                    ))
+                    cite::proof(|| {
+                        evidence(format!(
+                            "it got offset {offset}, which was accepted or rejected with success at {}",
+                            seconds(at)
+                        ))
+                    })
                 }),
             ));
         }
@@ -309,13 +316,15 @@ impl WhiteBox {
         };
         self.findings.opportunity(SHARE_ANSWERS, 1);
         if !states.iter().rev().any(|write| fits(&write.state)) {
-            let what = format!(
-                "share group {} was described with start {start} and lag {lag} in {}",
-                key.group,
-                self.ctx.partition_name(key.partition)
-            );
+            let what = || {
+                format!(
+                    "share group {} was described with start {start} and lag {lag} in {}",
+                    cite::group(&key.group),
+                    self.ctx.partition_name(key.partition)
+                )
+            };
             self.findings.find(SHARE_ANSWERS, &self.ctx, None, Some(call.ended), || {
-                vec![what, "no stored state gives that".to_owned()]
+                vec![what(), "no stored state gives that".to_owned()]
             });
         }
     }
@@ -349,18 +358,30 @@ impl WhiteBox {
         let (count, is_done) =
             (|offset: &Offset| consumed.counts.get(offset).copied().unwrap_or(0), missing.is_empty());
         missing.retain(|offset| i64::from(count(offset)) + consumed.unanswered < limit.into());
-        let mut evidence = missing.first().map(|first| vec![
-            format!("share group {} has neither accepted nor rejected offset {first} of {}, and its members no longer get it", key.group, self.ctx.partition_name(key.partition)),
-            format!("the last delivery count at that offset was {}, and the limit is {limit}; such records in this partition: {}", count(first), missing.len()),
-        ]);
         let are_first = consumed.first_settled().is_none_or(|first| missing.last() < Some(&first));
-        if let Some(lines) =
-            evidence.as_mut().filter(|_| are_first && !self.shares.duties[&key.group].starts_at_beginning)
-        {
-            lines.push(
-                "the group starts at the latest offset, and no earlier accept or reject here has succeeded".to_owned(),
-            );
-        }
+        let lines = |first: &Offset| {
+            let group = cite::group(&key.group);
+            let partition = self.ctx.partition_name(key.partition);
+            let mut lines = vec![
+                format!(
+                    "share group {group} has neither accepted nor rejected offset {first} of {partition}, and its members no longer get it"
+                ),
+                format!(
+                    "the last delivery count at that offset was {}, and the limit is {limit}; such records in this partition: {}",
+                    count(first),
+                    missing.len()
+                ),
+            ];
+            if are_first && !self.shares.duties[group].starts_at_beginning {
+                cite::symptom(Symptom::SkippedFirstRecords);
+                lines.push(
+                    "the group starts at the latest offset, and no earlier accept or reject here has succeeded"
+                        .to_owned(),
+                );
+            }
+            lines
+        };
+        let evidence = missing.first().map(|first| cite::proof(|| lines(first)));
         if is_done || evidence.is_some() {
             self.shares.ends.push((key.clone(), evidence));
         } else {

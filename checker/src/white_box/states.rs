@@ -26,20 +26,22 @@ impl WhiteBox {
             let mut closed = state.producers.iter().filter(|(_, entry)| entry.transaction_start.is_none());
             self.findings.opportunity(EXPIRY_PROGRESS, 1);
             if let Some((id, written)) = closed.find_map(|(id, _)| Some((id, written(*id)?))) {
-                let what = format!(
-                    "{} still has producer {id} at {}, which last wrote at {}",
-                    ctx.node_name(node),
-                    seconds(at),
-                    seconds(written)
-                );
-                self.findings.find(EXPIRY_PROGRESS, ctx, None, Some(at), || about(ctx, partition, None, vec![what]));
+                let what = || {
+                    format!(
+                        "{} still has producer {id} at {}, which last wrote at {}",
+                        ctx.node_name(node),
+                        seconds(at),
+                        seconds(written)
+                    )
+                };
+                self.findings.find(EXPIRY_PROGRESS, ctx, None, Some(at), || about(ctx, partition, None, vec![what()]));
             }
         }
         self.findings.opportunity(NODE_STATE, 1);
         if let Some([own, right]) = difference(ctx, lineage.log(&replica.log), replica.horizons, state, unsynced) {
             let what =
-                format!("{}: {} has {own} at {}", ctx.partition_name(partition), ctx.node_name(node), seconds(at));
-            self.findings.find(NODE_STATE, ctx, None, Some(at), || about(ctx, partition, None, vec![what, right]));
+                || format!("{}: {} has {own} at {}", ctx.partition_name(partition), ctx.node_name(node), seconds(at));
+            self.findings.find(NODE_STATE, ctx, None, Some(at), || about(ctx, partition, None, vec![what(), right]));
         }
     }
 
@@ -58,9 +60,10 @@ impl WhiteBox {
         let log = lineage.log(&replica.log);
         self.findings.opportunity(NODE_STATE, 1);
         if let Some(why) = surprise(ctx, log, known_from(log, replica.horizons), state, stored) {
-            let (name, node) = (ctx.partition_name(partition), ctx.node_name(node));
-            let what = format!("{name}: the files of {node} would mislead a restart at {}", seconds(at));
-            self.findings.find(NODE_STATE, ctx, None, Some(at), || about(ctx, partition, None, vec![what, why]));
+            let name = ctx.partition_name(partition);
+            let what =
+                || format!("{name}: the files of {} would mislead a restart at {}", ctx.node_name(node), seconds(at));
+            self.findings.find(NODE_STATE, ctx, None, Some(at), || about(ctx, partition, None, vec![what(), why]));
         }
     }
 
@@ -70,9 +73,10 @@ impl WhiteBox {
         if !stored
             .is_some_and(|(epoch, candidate)| epoch > vote.epoch || (epoch, candidate) == (vote.epoch, vote.candidate))
         {
-            let what = format!("{} voted in quorum epoch {} at {}", self.ctx.node_name(node), vote.epoch, seconds(at));
+            let what =
+                || format!("{} voted in quorum epoch {} at {}", self.ctx.node_name(node), vote.epoch, seconds(at));
             let why = "that vote was not synced to its file quorum-state".to_owned();
-            self.findings.find(NODE_STATE, &self.ctx, None, Some(at), || vec![what, why]);
+            self.findings.find(NODE_STATE, &self.ctx, None, Some(at), || vec![what(), why]);
         }
     }
 
@@ -82,8 +86,8 @@ impl WhiteBox {
         if let Some([field, left, right]) = difference {
             let [first, second] = nodes.map(|node| self.ctx.node_name(node));
             let evidence =
-                format!("at metadata offset {end}, {first} has `{left}` in {field}, and {second} has `{right}`");
-            self.findings.find(NODE_STATE, &self.ctx, None, None, || vec![evidence]);
+                || format!("at metadata offset {end}, {first} has `{left}` in {field}, and {second} has `{right}`");
+            self.findings.find(NODE_STATE, &self.ctx, None, None, || vec![evidence()]);
         }
     }
 }

@@ -27,7 +27,26 @@ fn judge_one(check: &str, history: &History, ctx: &Context) -> CheckResult {
 
 /// The checks that found a violation.
 fn fired(results: &[CheckResult]) -> Vec<&str> {
+    results.iter().flat_map(|result| &result.violations).for_each(assert_cited);
     results.iter().filter(|result| result.outcome == CheckOutcome::Violation).map(|result| result.id.as_str()).collect()
+}
+
+/// Gates and stories read only the facts. So those need each error, partition and group of the evidence.
+fn assert_cited(violation: &checker::Violation) {
+    let facts = &violation.facts;
+    let text = violation.evidence.join(" ");
+    let words: Vec<&str> = text.split([' ', ',', ':', ';', '(', ')', '[', ']', '@']).collect();
+    let errors = (1..200).filter_map(broker_types::ErrorCode::from_code).map(|code| code.name());
+
+    let has_errors = errors
+        .filter(|name| words.contains(name))
+        .all(|name| facts.errors.contains(name) || facts.quoted.concat().contains(name));
+    let mut partitions = words.iter().filter(|word| word.starts_with("orders-") || word.starts_with("__cluster"));
+    let has_partitions = partitions.all(|name| facts.partitions.iter().any(|cited| cited == name));
+    let has_group = !words.windows(2).any(|pair| pair == ["group", "billing"] || pair == ["group", "g"])
+        || !facts.groups.is_empty();
+    // The test of canaries names a partition only in its words.
+    assert!(has_errors && has_group && (has_partitions || violation.check == "canaries"), "{violation:?}");
 }
 
 /// The evidence of every violation, as text.

@@ -73,7 +73,12 @@ fn well() -> EndState {
         groups: vec![GroupEnd { group: "billing".into(), state: GroupState::Stable, unowned: Vec::new() }],
         convergence: Some(Convergence { within_ns: 30_000_000_000, took_ns: Some(1_000_000_000) }),
         readable: vec![Readable { partition: partition(0), last_stable: Offset(10), end: Offset(10) }],
-        canaries: vec![Canary { what: "produce to orders-0".to_owned(), error: None, awaited: Awaited::default() }],
+        canaries: vec![Canary {
+            what: "produce to orders-0".to_owned(),
+            error: None,
+            code: None,
+            awaited: Awaited::default(),
+        }],
         unrecovered: None,
         clients: 1,
         active_when_idle: Default::default(),
@@ -154,7 +159,10 @@ const CHANGES: &[(&str, &str, Change)] = &[
     }),
     ("transactions-decided", "a leader waits for another record", |end| end.readable[0].last_stable = Offset(3)),
     ("fatal-error", "a member is fenced without any fault", |end| end.client_failures.push(clients::fenced())),
-    ("canaries", "a new request fails", |end| end.canaries[0].error = Some("REQUEST_TIMED_OUT".to_owned())),
+    ("canaries", "a new request fails", |end| {
+        end.canaries[0].error = Some("REQUEST_TIMED_OUT".to_owned());
+        end.canaries[0].code = Some(broker_types::ErrorCode::RequestTimedOut);
+    }),
 ];
 
 #[test]

@@ -78,13 +78,6 @@ impl Account {
         lines
     }
 
-    /// The only entry about lost records, if the sentence of a failure begins with their number.
-    pub(crate) fn stated_by(&self, failure: &str) -> Option<&Entry> {
-        let only = self.worst(Kind::Lost).filter(|entry| entry.amount == self.total(Kind::Lost))?;
-        let (records, _) = failure.split_once(" are gone, the first in ")?;
-        records.starts_with(&format!("{} ", Kind::Lost.show(only.amount))).then_some(only)
-    }
-
     /// Whether its sentences have Kafka's rule of this name.
     pub(crate) fn explains(&self, reason: &str) -> bool {
         self.lines(false)

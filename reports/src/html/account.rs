@@ -12,8 +12,7 @@ const FEW_BROKERS: usize = 5;
 
 pub(super) fn section(report: &RunReport) -> Markup {
     let account = &*report.account();
-    let stated =
-        crate::failure(report).and_then(|failure| account.stated_by(&failure)).filter(|entry| !entry.causes.is_empty());
+    let stated = crate::cause::stated_entry(report, account).filter(|entry| !entry.causes.is_empty());
     let mut lines = account.lines(false);
     lines.lean_sort_by_key(|line| !crate::cause::exceeds_limit(report, line.entry));
 

@@ -186,6 +186,7 @@ fn report(topic: &str) -> RunReport {
             turned_off: None,
         }],
         violations: vec![Violation {
+            facts: Box::default(),
             check: "lost-write".to_owned(),
             guarantee,
             subject: None,

@@ -29,7 +29,8 @@ pub(crate) struct Concern<'a> {
 impl<'a> Concern<'a> {
     /// The subject of the violation, and whatever its evidence names.
     pub(crate) fn of(timeline: &'a Timeline, violation: &Violation) -> Self {
-        let is_named = |name: &str| violation.evidence.iter().any(|line| mentions(line, name));
+        let facts = &violation.facts;
+        let is_quoted = |name: &str| facts.quoted.iter().any(|line| mentions(line, name));
         let bearer = |name: &str| crate::timeline::partition(timeline, name, violation.at_ns);
         // The subject can also be a group or a transactional id.
         let subject = violation.subject.as_ref().and_then(|subject| bearer(&subject.log));
@@ -39,20 +40,24 @@ impl<'a> Concern<'a> {
                 let all: LeanSet<_> = timeline.observed.iter().filter_map(|one| one.fact.partition()).collect();
                 let is_meant = |partition: &TopicIdPartition| {
                     let name = timeline.partition_name(*partition);
-                    is_named(&name) && bearer(&name).is_none_or(|bearer| bearer == *partition)
+                    (facts.partitions.contains(&name) || is_quoted(&name))
+                        && bearer(&name).is_none_or(|bearer| bearer == *partition)
                 };
                 all.into_iter().filter(is_meant).collect()
             }
         };
         let mut coordinated = Vec::new();
         for ((kind, name), partition) in &timeline.coordinated {
-            let noun = if *kind == CoordinatorKind::Group { "group " } else { "" };
-            if is_named(&format!("{noun}{name}")) {
+            let named = if *kind == CoordinatorKind::Group { &facts.groups } else { &facts.transactional_ids };
+            if named.contains(name) {
                 coordinated.push((*kind, name.as_str()));
                 partitions.push(*partition);
             }
         }
-        let named = timeline.nodes.iter().filter(|(_, name)| is_named(name) || violation.by.as_ref() == Some(name));
+        let named = timeline
+            .nodes
+            .iter()
+            .filter(|(_, name)| facts.nodes.contains(*name) || violation.by.as_ref() == Some(name));
         let mut nodes: LeanSet<NodeId> = named.map(|(node, _)| *node).collect();
         for one in
             timeline.observed.iter().filter(|one| one.fact.partition().is_some_and(|id| partitions.contains(&id)))
@@ -153,7 +158,7 @@ impl<'a> Concern<'a> {
     }
 }
 
-/// Whether `name` is in the line, and not just as a part of a longer name.
+/// Whether `name` is in a line of a tested program, and not just as a part of a longer name.
 fn mentions(line: &str, name: &str) -> bool {
     let continues = |c: char| c.is_alphanumeric() || c == '-' || c == '_';
     line.match_indices(name)

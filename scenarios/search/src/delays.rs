@@ -14,25 +14,21 @@ pub(crate) fn visited(report: &RunReport) -> Visited {
 
 /// Tries steps with ever fewer sites (delta debugging). `adopt` runs them, and returns whether they still fail.
 pub(crate) fn narrow(mut steps: Vec<Step>, visited: Visited, adopt: &mut dyn FnMut(&[Step]) -> bool) {
-    for (index, mut sites) in visited {
-        let mut size = sites.len().div_ceil(2);
-        while size > 0 {
-            let mut from = 0;
-            while from < sites.len() && size < sites.len() {
-                let (mut candidate, fewer) =
-                    (steps.clone(), [&sites[..from], &sites[sites.len().min(from + size)..]].concat());
-                let Some(fault) = candidate.get_mut(index).and_then(|step| step.action.thread_delays_mut()) else {
-                    return;
-                };
-                (fault.one_in, fault.sites) = (None, fewer.clone());
-                if adopt(&candidate) {
-                    (steps, sites) = (candidate, fewer);
-                } else {
-                    from += size;
-                }
+    for (index, sites) in visited {
+        crate::delta::remove_items(&sites, &mut |fewer| {
+            let mut candidate = steps.clone();
+            let Some(fault) = candidate.get_mut(index).and_then(|step| step.action.thread_delays_mut()) else {
+                return false;
+            };
+            fault.one_in = None;
+            fault.sites = fewer;
+
+            let still_fails = adopt(&candidate);
+            if still_fails {
+                steps = candidate;
             }
-            size = if size > 1 { size.min(sites.len()).div_ceil(2) } else { 0 };
-        }
+            still_fails
+        });
     }
 }
 

@@ -1,6 +1,9 @@
 //! The line that tests a fix. A changed program gives other runs, so one seed that passes proves little.
 
-use scenarios_spec::MUSEUM;
+use scenarios_program::shell::{program, quote_path};
+use scenarios_spec::{ClientSpec, RunSpec};
+use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
 
 /// The chance that all seeds pass although nothing was fixed.
 const CHANCE: f64 = 0.01;
@@ -17,19 +20,34 @@ fn enough_seeds(failed: u64, runs: u64) -> u64 {
     seeds.max(FEWEST_SEEDS)
 }
 
-/// Turns the command that repeats a failed run into one that tries its faults with enough seeds.
-///
-/// `None` unless it runs a user's program or Apache Kafka, with faults that another seed has too.
-pub fn line(reproduce: &str, seed: u64, failed: u64, runs: u64) -> Option<String> {
-    let (start, flags) = reproduce.split_once(&format!(" --seed {seed:016x}"))?;
-    let (program, scenario) = start.split_once(" run ").filter(|_| !start.starts_with(MUSEUM))?;
+/// A campaign that tries the faults of a failed run with other seeds.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FixTest {
+    pub(crate) scenario: PathBuf,
+    /// Quoted for a shell.
+    arguments: String,
+}
 
-    let own_flags = || flags.split(' ').take_while(|word| *word != "--");
-    let has_guests = flags.contains(" -- ") || own_flags().any(|word| ["--system", "--kafka"].contains(&word));
-    let is_of_one_seed = scenario == crate::swarm::NAME
-        || own_flags().any(|word| ["--crash-point", "--until", "--from-wire"].contains(&word));
-    (has_guests && !is_of_one_seed)
-        .then(|| format!("{program} explore {scenario} --seeds {}{flags}", enough_seeds(failed, runs)))
+impl FixTest {
+    /// `None` unless the run has a user's program or Apache Kafka, with faults that another seed has too.
+    pub fn of(spec: &RunSpec) -> Option<Self> {
+        let has_guests = match spec.clients {
+            ClientSpec::Simulated(_) => true,
+            ClientSpec::Workloads => spec.scenario.cluster.software.apache.is_some(),
+            _ => false,
+        };
+        let is_of_one_seed = spec.named == crate::swarm::NAME || spec.crash_point.is_some() || spec.until.is_some();
+        if !has_guests || is_of_one_seed || spec.from_wire || spec.bug.is_some() {
+            return None;
+        }
+        Some(FixTest { scenario: spec.named.clone().into(), arguments: spec.arguments_after_seed() })
+    }
+
+    /// Its command, with enough seeds for a failure that `failed` of `runs` have had.
+    pub fn line(&self, failed: u64, runs: u64) -> String {
+        let seeds = enough_seeds(failed, runs);
+        format!("{} explore {} --seeds {seeds}{}", program(), quote_path(&self.scenario), self.arguments)
+    }
 }
 
 #[cfg(test)]
@@ -47,12 +65,8 @@ mod tests {
     }
 
     #[test]
-    fn the_line_keeps_the_faults_and_the_command() {
-        let of = |scenario, flags| line(&format!("trial run {scenario} --seed 0000000000000007{flags}"), 7, 4, 30);
-        assert_eq!(
-            of("a.toml", " -- go run . --until").unwrap(),
-            "trial explore a.toml --seeds 44 -- go run . --until"
-        );
-        assert_eq!([of("a.toml", ""), of("swarm", " --kafka 4.3.1")], [None, None]);
+    fn the_line_keeps_a_name_that_looks_like_a_command() {
+        let test = FixTest { scenario: "a run --seed 7.toml".into(), arguments: " -- go run . --until".to_owned() };
+        assert!(test.line(4, 30).ends_with(" explore 'a run --seed 7.toml' --seeds 44 -- go run . --until"));
     }
 }

@@ -6,6 +6,7 @@ extern crate scenarios_program;
 
 pub mod corpus;
 mod delays;
+mod delta;
 mod disks;
 pub mod explore;
 

@@ -27,12 +27,22 @@ impl RunSpec {
     /// What comes before and after the scenario, for a run whose file can still move.
     pub fn command_around_name(&self) -> (String, String) {
         let (verb, after) = match &self.clients {
-            ClientSpec::Workloads => ("run", self.run_arguments()),
-            ClientSpec::Simulated(application) => ("run", self.run_arguments() + &application.arguments()),
+            ClientSpec::Workloads | ClientSpec::Simulated(_) => {
+                ("run", format!(" --seed {:016x}{}", self.seed, self.arguments_after_seed()))
+            }
             ClientSpec::RealTime(service) => ("serve", self.serve_arguments(service)),
             ClientSpec::Recorded(_) => ("replay", String::new()),
         };
         (format!("{} {verb} ", if self.bug.is_some() { MUSEUM } else { program() }), after)
+    }
+
+    /// What follows the seed in the command.
+    pub fn arguments_after_seed(&self) -> String {
+        let flags = quoted(&[self.flags(), flag("--bug", self.bug.map(|bug| bug.id()))]);
+        match &self.clients {
+            ClientSpec::Simulated(application) => flags + &application.arguments(),
+            _ => flags,
+        }
     }
 
     /// The flags of `trial run`, apart from the seed, the bug and the application.
@@ -41,11 +51,6 @@ impl RunSpec {
         let from_wire = Vec::from_iter(self.from_wire.then(|| "--from-wire".to_owned()));
         let broker = self.scenario.cluster.software.flags();
         [until, self.settings.clone(), broker, flag("--crash-point", self.crash_point), from_wire].concat()
-    }
-
-    fn run_arguments(&self) -> String {
-        let seed = flag("--seed", Some(format!("{:016x}", self.seed)));
-        quoted(&[seed, self.flags(), flag("--bug", self.bug.map(|bug| bug.id()))])
     }
 
     /// For a scenario file that has the topics, the settings and the seed.

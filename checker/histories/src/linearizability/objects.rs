@@ -3,8 +3,10 @@
 use super::picture::{Bar, draw};
 use super::search::{Answer, Budget, Model, Span, search};
 use super::shrink::{search_part, shrink};
+use crate::facts::Facts;
 use crate::readers::Operation;
 use crate::readers::edn::Value;
+use crate::verdict::Proof;
 use crate::verdict::{CheckOutcome, CheckResult};
 use std::collections::BTreeMap;
 
@@ -19,6 +21,8 @@ pub struct Object<M> {
     pub labels: Labels,
     /// The names of clients. Others are shown with their number.
     pub clients: BTreeMap<i64, String>,
+    /// What its name stands for.
+    pub facts: Box<Facts>,
 }
 
 /// The words for clients and for the numbers of operations.
@@ -38,7 +42,15 @@ impl Labels {
 impl<M> Object<M> {
     /// An object without operations.
     pub fn new(name: String, labels: Labels, model: M) -> Self {
-        Object { name, model, spans: Vec::new(), ids: Vec::new(), labels, clients: BTreeMap::new() }
+        Object {
+            name,
+            model,
+            spans: Vec::new(),
+            ids: Vec::new(),
+            labels,
+            clients: BTreeMap::new(),
+            facts: Box::default(),
+        }
     }
 }
 
@@ -73,6 +85,7 @@ impl<'a, T> ByKey<'a, T> {
             ids,
             labels: Labels::PROCESS_AND_LINE,
             clients: BTreeMap::new(),
+            facts: Box::default(),
         });
         objects.collect()
     }
@@ -104,7 +117,7 @@ pub fn check<M: Model>(id: &str, guarantee: &str, objects: &[Object<M>], budget:
                         object.describe(stuck)
                     )],
                 };
-                result.violate(guarantee, evidence, None);
+                result.violate(guarantee, Proof { facts: object.facts.clone(), ..evidence.into() }, None);
             }
         }
     }

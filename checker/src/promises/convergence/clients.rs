@@ -1,6 +1,7 @@
 //! Clients at the end of a run: the cluster serves them, and each of their fatal errors has a cause.
 
 use super::describe;
+use crate::evidence::cite;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::end_state::{Awaited, Canary, ClientFailure, ClientRole, EndState};
 use crate::evidence::ledger::{Lost, NEVER, Reason};
@@ -8,10 +9,9 @@ use crate::evidence::summary::Scope;
 use crate::findings::Findings;
 use crate::lineage::reach::Reach;
 use crate::registry::{CANARIES, FATAL_ERROR};
-use crate::verdict::Subject;
 use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, GroupId};
-use checker_histories::Proof;
+use checker_histories::{Proof, SubjectKind};
 
 impl ClientFailure {
     /// Whether this is Kafka's answer to a client that its coordinator has replaced, expired or forgotten.
@@ -44,6 +44,7 @@ impl ClientFailure {
     }
 
     fn line(&self) -> String {
+        cite::error(self.code);
         format!("{}: {self}", seconds(self.at))
     }
 }
@@ -63,24 +64,31 @@ pub(crate) fn check(end: &EndState, ctx: &Context, reach: &Reach, out: &mut Find
                 } else {
                     "no fault or timeout explains that"
                 };
-                about(failure.role.to_string(), vec![failure.line(), cause.to_owned()])
+                about(&failure.role, vec![failure.line(), cause.to_owned()])
             });
         }
     }
-    for Canary { what, error, awaited } in &end.canaries {
+    for Canary { what, error, code, awaited } in &end.canaries {
         let reason = out.case(CANARIES, ctx, reach.of(&scopes(awaited), NEVER));
         let Some(error) = error else { continue };
         out.find(CANARIES, ctx, reason, None, || {
+            code.map(cite::error);
+            awaited.partition.map(|id| ctx.partition_name(id));
+
             let mut evidence = vec![format!("{what} failed: {error}")];
             evidence.extend(
-                awaited.producers.iter().map(|id| format!("the member with transactional id {id} gets no producer")),
+                awaited
+                    .producers
+                    .iter()
+                    .map(cite::transactional_id)
+                    .map(|id| format!("the member with transactional id {id} gets no producer")),
             );
             match (&awaited.group, awaited.partition) {
                 (Some(group), _) => about_group(end, group, evidence),
                 (None, Some(id)) => {
                     let (state, min) = (end.partitions.iter().find(|one| one.partition == id), ctx.rules(id).min_isr);
                     evidence.extend(state.map(|one| format!("{}, min.insync.replicas={min}", describe(one, ctx))));
-                    about(ctx.partition_name(id), evidence)
+                    crate::verdict::about(ctx, id, None, evidence)
                 }
                 (None, None) => evidence.into(),
             }
@@ -102,9 +110,13 @@ pub(crate) fn about_group(end: &EndState, group: &GroupId, mut evidence: Vec<Str
     let own = end.client_failures.iter().filter(|failure| failure.role == role);
     let last: LeanMap<_, _> = own.map(|failure| (&failure.client, failure)).collect();
     evidence.extend(last.into_values().map(ClientFailure::line));
-    about(role.to_string(), evidence)
+    about(&role, evidence)
 }
 
-fn about(log: String, evidence: Vec<String>) -> Proof {
-    Proof { subject: Some(Subject { log, offset: None }), ..evidence.into() }
+fn about(role: &ClientRole, evidence: Vec<String>) -> Proof {
+    let subject = match role {
+        ClientRole::Member(group) => cite::subject(SubjectKind::Group, group.as_str()),
+        ClientRole::Producer(id) => cite::subject(SubjectKind::Transaction, id),
+    };
+    Proof { subject: Some(subject), ..evidence.into() }
 }

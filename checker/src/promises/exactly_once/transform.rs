@@ -5,6 +5,7 @@
 //! transactions. Otherwise Kafka guarantees at-least-once processing only.
 
 use super::final_reads::committed;
+use crate::evidence::cite;
 use crate::evidence::context::Context;
 use crate::evidence::history::{OpKind, Outcome};
 use crate::evidence::ledger::NEVER;
@@ -184,7 +185,7 @@ impl<'a> Transform<'a> {
         let time = operations.iter().map(|at| self.index.op(*at).invoked.0).max();
         result.find(TRANSFORM_ONCE, self.ctx, reason.or(self.reach), time, || {
             let name = self.ctx.partition_name(self.input);
-            let head = format!("group {}: offset {offset} of {name} {what}", self.group.name);
+            let head = format!("group {}: offset {offset} of {name} {what}", cite::group(&self.group.name));
             let ends = operations.iter().filter_map(|at| self.index.transactions.of(*at)?.end);
             let ends: LeanSet<u32> = ends.collect();
             let lines = operations.iter().copied().chain(ends).map(|at| self.index.describe(self.ctx, at));

@@ -3,6 +3,7 @@
 //! Partitions that no member of the group owned or polled are skipped: their offsets were set from outside. Members
 //! that seek forward would be reported, so workloads with groups must not do that.
 
+use crate::evidence::cite;
 use crate::evidence::context::{Context, OffsetReset};
 use crate::evidence::history::SimTime;
 use crate::evidence::ledger::NEVER;
@@ -104,7 +105,10 @@ fn check_delivery(
         let time = passed.returned.unwrap_or(passed.invoked);
         result.find(GROUP_DELIVERY, ctx, reason, Some(time.0), || {
             let (name, offset) = (&group.name, position.offset);
-            let what = format!("the position of group {name} is {offset}, but no member received this record");
+            let what = format!(
+                "the position of group {name} is {offset}, but no member received this record",
+                name = cite::group(&name)
+            );
             let lines = vec![what, index.describe_send(ctx, *at), index.describe(ctx, position.by)];
             about(ctx, partition, send.offset, lines)
         });

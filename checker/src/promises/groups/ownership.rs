@@ -12,6 +12,7 @@
 //! - A static member (KIP-345) replaces the former member with its instance id, in the same generation. The former one
 //!   is fenced.
 
+use crate::evidence::cite;
 use crate::evidence::context::Context;
 use crate::evidence::history::{GroupProtocol, OpKind, Outcome, SessionId, SimTime};
 use crate::evidence::ledger::Reason;
@@ -266,7 +267,7 @@ impl Owned<'_> {
         result.find(DOUBLE_OWNERSHIP, self.ctx, reach, Some(at.0), || {
             let operations = [first.last, second.first].into_iter().chain(also.iter().copied());
             let lines = operations.map(|at| self.index.describe(self.ctx, at));
-            lines.chain([format!("group {}: {what}", self.name)]).collect::<Vec<_>>()
+            lines.chain([format!("group {}: {what}", cite::group(self.name))]).collect::<Vec<_>>()
         });
     }
 }

@@ -1,6 +1,7 @@
 //! Metadata and configurations in the responses of brokers. They may be old, so they are not linearizable. But each
 //! broker replays the metadata log in order, so a later response is never older than an earlier one.
 
+use crate::evidence::cite;
 use crate::evidence::context::Context;
 use crate::evidence::history::{ConfigAsk, OpKind, Outcome, SimTime};
 use crate::evidence::ledger::Reason;
@@ -88,29 +89,34 @@ fn check_metadata(index: &Index<'_>, ctx: &Context, excuse: Option<Reason>) -> C
             at: *at,
         }));
     }
-    let mut compare = |before: u32, at: u32, wrong: Option<String>| {
+    let mut compare = |before: u32, at: u32, wrong: &dyn Fn() -> Option<String>| {
         result.opportunity(1);
-        let Some(wrong) = wrong else { return };
+        let (Some(wrong), cited) = cite::during(wrong) else { return };
         result.find(METADATA_ANSWERS, ctx, excuse, Some(index.op(at).invoked.0), || {
+            cite::resume(cited);
             vec![wrong, index.describe(ctx, before), index.describe(ctx, at)]
         });
     };
     for [before, answer] in pairs(index, &epochs) {
         let (broker, partition) = answer.subject;
-        let wrong = (answer.newest < before.oldest).then(|| {
-            let (name, broker) = (ctx.partition_name(partition), ctx.node_name(broker));
-            format!("{name}: {broker} returned leader epoch {}, and later {}", before.oldest, answer.newest)
-        });
-        compare(before.at, answer.at, wrong);
+        let wrong = || {
+            (answer.newest < before.oldest).then(|| {
+                let (name, broker) = (ctx.partition_name(partition), ctx.node_name(broker));
+                format!("{name}: {broker} returned leader epoch {}, and later {}", before.oldest, answer.newest)
+            })
+        };
+        compare(before.at, answer.at, &wrong);
     }
     for [before, answer] in pairs(index, &counts) {
         let (broker, topic) = answer.subject;
-        let wrong = (answer.newest < before.oldest).then(|| {
-            let name = ctx.topics.get(&topic).cloned().unwrap_or_else(|| topic.to_string());
-            let broker = ctx.node_name(broker);
-            format!("{name}: {broker} returned {} partitions, and later {}", before.oldest, answer.newest)
-        });
-        compare(before.at, answer.at, wrong);
+        let wrong = || {
+            (answer.newest < before.oldest).then(|| {
+                let name = ctx.topics.get(&topic).cloned().unwrap_or_else(|| topic.to_string());
+                let broker = ctx.node_name(broker);
+                format!("{name}: {broker} returned {} partitions, and later {}", before.oldest, answer.newest)
+            })
+        };
+        compare(before.at, answer.at, &wrong);
     }
     result
 }

@@ -67,8 +67,10 @@ fn search<M: Model>(
     }
     let mut kept = found.violations.into_iter();
     for _ in 0..found.violations_in_all {
-        let evidence = kept.next().map(|violation| violation.evidence).unwrap_or_default();
-        result.find(check, ctx, excuse, None, || evidence);
+        let proof = kept
+            .next()
+            .map(|violation| checker_histories::Proof { facts: violation.facts, ..violation.evidence.into() });
+        result.find(check, ctx, excuse, None, || proof.unwrap_or_default());
     }
 }
 
@@ -121,6 +123,8 @@ fn offset(
     let mut values = Values::new();
     let register = Register { accesses: Vec::new(), values: Vec::new().into() };
     let mut object = Object::new(name, Labels::SESSION_AND_OPERATION, register);
+    object.facts.groups.insert(group.name.to_string());
+    object.facts.partitions.push(ctx.partition_name(partition));
     for (at, offset, effect) in commits {
         // A commit that took effect while this one waited for its transaction may be later in the log, and then replaces it.
         // `lost-offset` checks their order.

@@ -2,6 +2,7 @@
 
 use super::{Calm, Case, between};
 use crate::evidence::calls::Call;
+use crate::evidence::cite;
 use crate::evidence::context::seconds;
 use crate::evidence::history::SimTime;
 use crate::evidence::reply::{About, Reply};
@@ -160,12 +161,12 @@ impl Calm {
             out.find(ERROR_REASON, ctx, None, Some(call.ended), || {
                 let subject = match about {
                     About::Partition(partition) => format!(" for {}", ctx.partition_name(*partition)),
-                    About::Group(group, _) => format!(" for group {group}"),
-                    About::Transaction(id) => format!(" for {id}"),
+                    About::Group(group, _) => format!(" for group {}", cite::group(group)),
+                    About::Transaction(id) => format!(" for {}", cite::transactional_id(id)),
                     About::Other => String::new(),
                 };
                 let (broker, at) = (ctx.node_name(call.broker), seconds(call.ended));
-                vec![format!("{broker} answered {}{subject} with {} at {at}", reply.api, code.name()), why]
+                vec![format!("{broker} answered {}{subject} with {} at {at}", reply.api, cite::error(*code)), why]
             });
         }
     }

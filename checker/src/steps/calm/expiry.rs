@@ -1,6 +1,7 @@
 //! Groups, transactional ids and producers that a broker has to forget.
 
 use super::{Calm, between};
+use crate::evidence::cite;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
 use crate::findings::{Findings, Source};
@@ -66,9 +67,12 @@ impl Calm {
         });
         let Some(((kind, name), since)) = overdue.map(|(key, since)| (key.clone(), *since)) else { return };
         out.find(EXPIRY_PROGRESS, ctx, None, Some(source.at), || {
-            let noun = if kind == CoordinatorKind::Group { "group" } else { "transactional id" };
+            let subject = match kind {
+                CoordinatorKind::Group => format!("group {}", cite::group(&name)),
+                _ => format!("transactional id {}", cite::transactional_id(&name)),
+            };
             vec![
-                format!("{noun} {name} is unused since {}, and still exists at {}", seconds(since), source.time()),
+                format!("{subject} is unused since {}, and still exists at {}", seconds(since), source.time()),
                 format!("the settings allow {:.3} s, and {}", limit(kind).as_secs_f64(), self.since()),
             ]
         });

@@ -248,8 +248,8 @@ impl Calm {
                 if self.stopping.remove(&fact.broker) == Some(Some(source.at))
                     && self.last_calm.is_some_and(|calm| between(calm, source.at) < SOON) =>
             {
-                let (broker, at) = (source.ctx.node_name(fact.broker), source.time());
                 out.violation(CALM_CLUSTER, source, || {
+                    let (broker, at) = (source.ctx.node_name(fact.broker), source.time());
                     vec![format!(
                         "{broker} was asked to shut down, and was fenced at {at} while it still led partitions"
                     )]
@@ -292,7 +292,10 @@ impl Calm {
             self.last_calm = Some(source.at);
             out.opportunity(CALM_CLUSTER, 1);
             if let Some(what) = what {
-                out.violation(CALM_CLUSTER, source, || vec![format!("{what} at {}", source.time()), self.since()]);
+                out.violation(CALM_CLUSTER, source, || {
+                    fact.partition().map(|id| source.partition(id));
+                    vec![format!("{what} at {}", source.time()), self.since()]
+                });
             }
         }
     }

@@ -1,6 +1,7 @@
 //! How long an undisturbed cluster may take, in rounds of [`Pace`](crate::Pace).
 
 use super::{Calm, Case, between, has_settled};
+use crate::evidence::cite;
 use crate::evidence::context::seconds;
 use crate::evidence::history::SimTime;
 use crate::evidence::reply::Work;
@@ -102,6 +103,7 @@ impl Calm {
         if between(began, call.ended) > limit {
             out.find(PROMPT_ANSWER, ctx, None, Some(call.ended), || {
                 let partition = reply.results.iter().find_map(|(about, _)| case.partition(about));
+                cite::with(|facts| facts.api = Some(reply.api.to_string()));
                 let answered = if reply.is_answered { "answered" } else { "had not answered" };
                 let subject = partition.map(|id| format!(" on {}", ctx.partition_name(id))).unwrap_or_default();
                 self.too_slow(
@@ -131,8 +133,10 @@ impl Calm {
             || self.partitions.values().filter(|other| !has_settled(ctx, other.changed, known.registered)).count();
         let took = between(known.registered, source.at);
         if took > limit(0) && took > limit(recent()) {
-            let what = format!("{} took the lead of {}", source.name(), source.partition(fact.partition));
-            out.violation(PROMPT_ANSWER, source, || self.too_slow(&what, known.registered, source.at, limit(recent())));
+            let what = || format!("{} took the lead of {}", source.name(), source.partition(fact.partition));
+            out.violation(PROMPT_ANSWER, source, || {
+                self.too_slow(&what(), known.registered, source.at, limit(recent()))
+            });
         }
     }
 

@@ -1,6 +1,7 @@
 //! Answers of coordinators that are wrong by themselves, even if no fault follows that turns them into a loss.
 
 use crate::evidence::calls::{Call, CoordinatorAnswer};
+use crate::evidence::cite;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
 use crate::findings::{Findings, Source};
@@ -82,6 +83,9 @@ impl CoordinatorAnswers {
             _ => return,
         };
         out.find(COORDINATOR_ANSWER, ctx, None, Some(call.ended), || {
+            if let CoordinatorAnswer::Committed { group } | CoordinatorAnswer::Joined { group, .. } = answer {
+                cite::group(group);
+            }
             vec![format!("{} {what} at {}", ctx.node_name(call.broker), seconds(call.ended)), wrong.to_owned()]
         });
     }

@@ -2,6 +2,7 @@
 
 use crate::evidence::answer::{DescribedGroup, DescribedMember};
 use crate::evidence::calls::Call;
+use crate::evidence::cite;
 use crate::evidence::history::SimTime;
 use crate::findings::{Checked, ensure};
 use crate::lineage::coordinator_losses::CoordinatorLosses;
@@ -101,8 +102,12 @@ impl Coordinators {
         let group = self.groups.get(&(call.broker, name.clone())).unwrap_or(&unreported);
         let states = group.states.since(call.sent)?;
         let exists = states.clone().all(|state| state.as_ref().is_some_and(|state| state.is_classic == is_classic));
-        let wrong = |what: String| [format!("{what} for group {name}"), last_report(group.states.latest())];
-        let Some(found) = found else { return ensure(!exists, || wrong("GROUP_ID_NOT_FOUND".to_owned())) };
+        let wrong = |what: String| {
+            [format!("{what} for group {name}", name = cite::group(&name)), last_report(group.states.latest())]
+        };
+        let Some(found) = found else {
+            return ensure(!exists, || wrong(cite::error(broker_types::ErrorCode::GroupIdNotFound).to_owned()));
+        };
         // A classic group rebalances without records, and a group without members may have only offsets.
         let is_unreported = states.clone().all(Option::is_none);
         if is_classic && !((exists || is_unreported) && found.state == "Stable")
@@ -128,7 +133,10 @@ impl Coordinators {
                 _ => is_classic,
             });
             ensure(is_right, || {
-                [format!("{described:?} for member {id} of group {name}"), last_report(states.latest())]
+                [
+                    format!("{described:?} for member {id} of group {name}", name = cite::group(&name)),
+                    last_report(states.latest()),
+                ]
             })
         });
         Some(results.collect())
@@ -168,7 +176,10 @@ impl Coordinators {
             None => state == TransactionState::Dead,
         });
         ensure(is_right, || {
-            [format!("{found:?} for transactional id {id}"), format!("during the request, it had {states:?}")]
+            [
+                format!("{found:?} for transactional id {id}", id = cite::transactional_id(&id)),
+                format!("during the request, it had {states:?}"),
+            ]
         })
     }
 

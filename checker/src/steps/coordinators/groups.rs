@@ -1,5 +1,6 @@
 //! One consumer group in the log of a coordinator: a classic one, or one of KIP-848.
 
+use crate::evidence::cite;
 use crate::findings::{Findings, Source};
 use crate::registry::{COMMIT_FENCING, CheckInfo, GROUP_EPOCH_MONOTONE, SINGLE_OWNER, STABLE_GROUP};
 use broker_types::lean::{LeanMap, LeanSort};
@@ -39,7 +40,10 @@ fn violation(
     what: impl FnOnce() -> String,
 ) {
     out.violation(check, source, || {
-        vec![format!("group {group}: {}", what()), format!("reported by {} at {}", source.name(), source.time())]
+        vec![
+            format!("group {}: {}", cite::group(group), what()),
+            format!("reported by {} at {}", source.name(), source.time()),
+        ]
     });
 }
 
@@ -80,14 +84,14 @@ impl Group {
     /// The first difference between this loaded group and the replay of its log.
     pub(super) fn difference(&self, replay: &Group, name: &GroupId) -> Option<[String; 2]> {
         if self.epoch != replay.epoch {
-            return Some([self, replay].map(|group| format!("group {name} in epoch {}", group.epoch)));
+            return Some([self, replay].map(|group| format!("group {} in epoch {}", cite::group(name), group.epoch)));
         }
         self.members.keys().chain(replay.members.keys()).find_map(|id| {
             let [loaded, replayed] = [self, replay].map(|group| match group.members.get(id) {
-                None => format!("no member {id} in group {name}"),
+                None => format!("no member {id} in group {name}", name = cite::group(name)),
                 // Its assignment has names of topics. Their ids depend on the metadata at the time.
                 Some(member) if group.is_classic || group.has_tasks => {
-                    format!("member {id} of group {name} in generation {}", member.epoch)
+                    format!("member {id} of group {name} in generation {}", member.epoch, name = cite::group(name))
                 }
                 Some(member) => member.to_string(),
             });
@@ -190,8 +194,9 @@ impl Group {
             }
             for partition in target {
                 if let Some(other) = targets.insert(*partition, member) {
-                    let partition = source.partition(*partition);
-                    violation(&|| format!("{partition} is in the targets of members {other} and {member}"));
+                    violation(&|| {
+                        format!("{} is in the targets of members {other} and {member}", source.partition(*partition))
+                    });
                 }
             }
         }

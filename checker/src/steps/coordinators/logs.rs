@@ -7,6 +7,7 @@ use super::groups::Group;
 use super::offsets::{self, History, Key, Offsets};
 use super::transactions::states::{self, Producers};
 use crate::evidence::calls::Call;
+use crate::evidence::cite;
 use crate::evidence::context::Context;
 use crate::evidence::history::SimTime;
 use crate::findings::{Findings, Source};
@@ -216,13 +217,16 @@ impl Logs {
         if let Some(path) = path {
             out.opportunity(LOADED_STATE, u64::from(!path.is_empty()));
             let (replayed, replayed_offsets) = replay(source, deleted, &path);
-            match state.difference(&replayed, deleted).or_else(|| offsets.difference(&replayed_offsets)) {
+            let (difference, cited) =
+                cite::during(|| state.difference(&replayed, deleted).or_else(|| offsets.difference(&replayed_offsets)));
+            match difference {
                 // The replay also has the epochs in which members got their partitions.
                 None => state = replayed,
                 Some([loaded, logged]) => out.violation(LOADED_STATE, source, || {
-                    let (node, at, topic) = (source.name(), source.time(), kind.topic());
+                    cite::resume(cited);
+                    let log = cite::partition(format!("{}-{partition}", kind.topic()));
                     vec![
-                        format!("{node} loaded {topic}-{partition} in leader epoch {epoch} at {at}"),
+                        format!("{} loaded {log} in leader epoch {epoch} at {}", source.name(), source.time()),
                         format!("loaded: {loaded}"),
                         format!("in its log: {logged}"),
                     ]

@@ -1,6 +1,7 @@
 //! The offsets that a coordinator's log describes, and the fetches that it answers from them.
 
 use crate::evidence::calls::Call;
+use crate::evidence::cite;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
 use crate::findings::Findings;
@@ -79,7 +80,10 @@ impl Offsets {
             let pending = pending.into_iter().flatten();
             let pending = pending.map(|(producer, value)| format!(", and {} from producer {producer}", value.offset));
             let committed = describe(committed.map(|value| value.offset));
-            pending.fold(format!("{committed} of group {} for {}", key.0, key.1), |all, next| all + &next)
+            pending.fold(
+                format!("{committed} of group {} for {}", cite::group(&key.0), cite::partition(key.1.to_string())),
+                |all, next| all + &next,
+            )
         }))
     }
 }
@@ -163,6 +167,14 @@ pub(super) fn check_fetch(
             true => "it was not the group's coordinator during the request".to_owned(),
             false => format!("during the request, its log had committed {}", known.join(", then ")),
         };
-        vec![format!("{broker} returned {} of group {group} for {partition} at {at}", describe(found)), wrong]
+        let partition = cite::partition(partition.to_string());
+        vec![
+            format!(
+                "{broker} returned {} of group {group} for {partition} at {at}",
+                describe(found),
+                group = cite::group(&group)
+            ),
+            wrong,
+        ]
     });
 }

@@ -1,5 +1,6 @@
 //! Eligible leader replicas (KIP-966): which replicas outside the ISR may lead.
 
+use crate::evidence::cite;
 use crate::evidence::context::Context;
 use crate::evidence::history::SimTime;
 use crate::evidence::registration::Candidate;
@@ -130,9 +131,11 @@ impl EligibleLeaders {
                 .or_else(|| self.incomplete(source, set, &fact.elr, elected));
             match wrong {
                 Some(wrong) => out.violation(ELIGIBLE_LEADERS, source, || proof(wrong)),
-                None => self
-                    .unexplained
-                    .extend(waiting.into_iter().map(|node| (node, source.at, source.attribute(proof(lacks(node)))))),
+                None => self.unexplained.extend(
+                    waiting
+                        .into_iter()
+                        .map(|node| (node, source.at, cite::proof(|| source.attribute(proof(lacks(node)))))),
+                ),
             }
         }
         let last_leader = fact.leader.or(old.and_then(|old| old.last_leader));

@@ -1,11 +1,13 @@
 //! Partitions that move to other brokers (KIP-455).
 
+use crate::evidence::cite;
 use crate::findings::{Findings, Source};
 use crate::registry::REASSIGNMENT;
 use crate::verdict::about;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{PartitionChanged, ReplicaRemoved};
 use broker_types::{NodeId, TopicIdPartition};
+use checker_histories::Symptom;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reassignments {
@@ -32,6 +34,9 @@ impl Reassignments {
         out.opportunity(REASSIGNMENT, 1);
         let Some(wrong) = mistake(source, &old, new) else { return };
         out.violation(REASSIGNMENT, source, || {
+            if contradictory(new).is_some() {
+                cite::symptom(Symptom::ContradictoryMove);
+            }
             let describe = |fact: &PartitionChanged| {
                 let [replicas, adding, removing, isr] =
                     [&fact.replicas, &fact.adding, &fact.removing, &fact.isr].map(|nodes| source.ctx.node_names(nodes));
@@ -77,13 +82,15 @@ impl Reassignments {
     }
 }
 
+fn contradictory(fact: &PartitionChanged) -> Option<&NodeId> {
+    let mut listed = fact.adding.iter().chain(&fact.removing);
+    listed.find(|node| !fact.replicas.contains(node) || fact.adding.contains(node) == fact.removing.contains(node))
+}
+
 /// What is wrong with a change of the replicas.
 fn mistake(source: Source<'_>, old: &PartitionChanged, new: &PartitionChanged) -> Option<String> {
     let name = |node: &NodeId| source.ctx.node_name(*node);
-    let mut listed = new.adding.iter().chain(&new.removing);
-    if let Some(node) =
-        listed.find(|node| !new.replicas.contains(node) || new.adding.contains(node) == new.removing.contains(node))
-    {
+    if let Some(node) = contradictory(new) {
         return Some(format!("{} is in `adding` or `removing` without being a replica, or is in both", name(node)));
     }
     if let Some(node) = without(&new.replicas, &old.replicas).iter().find(|node| !new.adding.contains(node)) {

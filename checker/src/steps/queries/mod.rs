@@ -5,6 +5,7 @@ mod replica;
 
 use crate::evidence::answer::{Answer, DescribedPartition};
 use crate::evidence::calls::Call;
+use crate::evidence::cite;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
 use crate::evidence::rule::Rule;
@@ -94,7 +95,8 @@ impl Queries {
         if check == LOG_ANSWERS && !ctx.requires(Rule::OffsetsFollowFromBothTiers) {
             return out.lacks_evidence(check);
         }
-        let Some(result) = self.compare(ctx, sets, coordinators, call, answer) else {
+        let (result, cited) = cite::during(|| self.compare(ctx, sets, coordinators, call, answer));
+        let Some(result) = result else {
             let replica = partition.and_then(|partition| sets.find(partition)?.lineage.find(call.broker));
             if check == LOG_ANSWERS && replica.is_some_and(|replica| replica.past.bounds.since(call.sent).is_none()) {
                 out.lacks_evidence(check);
@@ -104,6 +106,11 @@ impl Queries {
         out.opportunity(check, 1);
         let Err([what, why]) = result else { return };
         out.find(check, ctx, None, Some(call.ended), || {
+            cite::resume(cited);
+            if let Answer::Prescribed { expected, found, .. } = answer {
+                cite::error_name(expected);
+                cite::quote(found);
+            }
             let what = format!("{} returned {what} at {}", ctx.node_name(call.broker), seconds(call.ended));
             match partition {
                 Some(id) => about(ctx, id, None, vec![format!("{}: {what}", ctx.partition_name(id)), why]),

@@ -2,6 +2,7 @@
 
 use crate::evidence::answer::{DescribedProducer, Found, LogAnswer, LogQuery};
 use crate::evidence::calls::Call;
+use crate::evidence::cite;
 use crate::evidence::context::Context;
 use crate::evidence::rule::Rule;
 use crate::findings::{Checked, ensure};
@@ -42,7 +43,9 @@ impl Asked<'_> {
 
     pub(super) fn check_out_of_range(&self, call: Call, offset: Offset) -> Checked {
         let is_right = |state: &Bounds| !(state.log_start..state.high_watermark).contains(&offset);
-        self.fits(call, is_right, || format!("OFFSET_OUT_OF_RANGE for a fetch from offset {offset}"))
+        self.fits(call, is_right, || {
+            format!("{} for a fetch from offset {offset}", cite::error(ErrorCode::OffsetOutOfRange))
+        })
     }
 
     pub(super) fn check_quorum(
@@ -131,7 +134,7 @@ impl Asked<'_> {
                     )
                 }
                 Ok(None) => "no offset".to_owned(),
-                Err(error) => error.name().to_owned(),
+                Err(error) => cite::error(error).to_owned(),
             };
             let isolation = if read_committed { " with read_committed" } else { "" };
             let epoch = current_epoch.map(|epoch| format!(" in epoch {}", epoch.0)).unwrap_or_default();

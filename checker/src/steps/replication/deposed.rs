@@ -1,5 +1,6 @@
 //! A leader that has a successor gives up its role. Until it does, it serves outdated data and accepts records that will be lost.
 
+use crate::evidence::cite;
 use crate::evidence::conditions::Conditions;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
@@ -9,6 +10,7 @@ use crate::registry::DEPOSED_LEADER;
 use crate::verdict::about;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, TopicIdPartition};
+use checker_histories::Symptom;
 use std::time::Duration;
 
 /// A leader of the quorum resigns 1.5 fetch timeouts after the last fetch. Fetches that were held up can start that time again.
@@ -146,6 +148,7 @@ impl Deposed {
                 |since: &SimTime| Duration::from_nanos(at.0.saturating_sub(since.0)) > timeout * FETCH_TIMEOUTS;
             let Some(since) = since.filter(is_late) else { return true };
             out.find(DEPOSED_LEADER, ctx, None, Some(at), || {
+                cite::symptom(Symptom::StaleQuorumLeader);
                 let (node, timeout) = (ctx.node_name(*node), timeout.as_secs_f64());
                 vec![
                     format!("{node} still acted as leader of quorum epoch {epoch} at {}", seconds(at)),

@@ -1,5 +1,6 @@
 //! Each stored state of a share partition must follow from the one before it.
 
+use crate::evidence::cite;
 use crate::findings::{Findings, Source};
 use crate::registry::SHARE_STATE;
 use broker_types::observation::{ShareKey, StoredShare};
@@ -33,7 +34,7 @@ pub(crate) fn check_change(
     out.violation(SHARE_STATE, source, || {
         let what = format!(
             "share group {}, {}: {wrong} at {} at {}",
-            key.group,
+            cite::group(&key.group),
             source.partition(key.partition),
             source.name(),
             source.time()

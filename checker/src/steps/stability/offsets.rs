@@ -1,6 +1,7 @@
 //! When a fetch of stable offsets must be refused (KIP-447).
 
 use crate::evidence::calls::{Call, Received};
+use crate::evidence::cite;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
 use crate::findings::Findings;
@@ -96,7 +97,14 @@ impl PendingOffsets {
         };
         out.find(UNSTABLE_OFFSETS, ctx, None, Some(call.ended), || {
             let (broker, at) = (ctx.node_name(call.broker), seconds(call.ended));
-            vec![format!("{broker} {verb} the stable offset of group {group} for {partition} at {at}"), wrong]
+            let partition = cite::partition(partition.to_string());
+            vec![
+                format!(
+                    "{broker} {verb} the stable offset of group {group} for {partition} at {at}",
+                    group = cite::group(&group)
+                ),
+                wrong,
+            ]
         });
     }
 }

@@ -5,6 +5,7 @@
 
 use super::{Wait, Watch};
 use crate::evidence::calls::Call;
+use crate::evidence::cite;
 use crate::evidence::context::Context;
 use crate::evidence::history::SimTime;
 use crate::findings::Findings;
@@ -71,13 +72,15 @@ impl Requests {
     ) {
         let Some(timeout) = self.all.rebalance else { return };
         let wait = Wait { from: call.sent, to: call.ended, timeout: timeout.max(watch.timers.initial_rebalance_delay) };
-        watch.check(ctx, out, REBALANCE_TIMEOUT, wait, || format!("a member of group {group} waited in {api}"));
+        watch.check(ctx, out, REBALANCE_TIMEOUT, wait, || {
+            format!("a member of group {group} waited in {api}", group = cite::group(&group))
+        });
         // A phase does not wait for a member whose session has ended. The initial delay can start again after the last request.
         let Some(session) = self.all.session else { return };
         let timeout = session.max(watch.timers.initial_rebalance_delay * 2);
         let wait = Wait { from: call.sent.max(self.all.contact), to: call.ended, timeout };
         watch.check(ctx, out, SESSION_TIMEOUT, wait, || {
-            format!("group {group} waited in {api} for members that sent nothing")
+            format!("group {group} waited in {api} for members that sent nothing", group = cite::group(&group))
         });
     }
 }
@@ -136,13 +139,17 @@ impl Group {
             let is_silent = session.is_some_and(|timeout| {
                 let wait = Wait { from: sent.contact.max(*added), to: at, timeout };
                 watch.check(ctx, out, SESSION_TIMEOUT, wait, || {
-                    format!("group {group} kept member {id}, which sent nothing")
+                    format!("group {group} kept member {id}, which sent nothing", group = cite::group(&group))
                 })
             });
             let is_slow = sent.rebalance.filter(|_| !state.revoking.is_empty()).is_some_and(|timeout| {
                 let wait = Wait { from: sent.joined.max(*changed), to: at, timeout };
                 watch.check(ctx, out, REBALANCE_TIMEOUT, wait, || {
-                    format!("group {group} waited for member {id} to revoke {}", ctx.partition_name(state.revoking[0]))
+                    format!(
+                        "group {group} waited for member {id} to revoke {}",
+                        ctx.partition_name(state.revoking[0]),
+                        group = cite::group(&group)
+                    )
                 })
             });
             !is_silent && !is_slow
@@ -161,7 +168,7 @@ impl Group {
         let Some((member, session)) = self.members.values().next().zip(requests.all.session) else { return };
         let wait =
             Wait { from: requests.all.contact.max(member.added), to: at, timeout: session * SESSIONS_UNTIL_EMPTY };
-        let what = || format!("group {} kept its members, which all sent nothing", member.state.group);
+        let what = || format!("group {} kept its members, which all sent nothing", cite::group(&member.state.group));
         if watch.check(ctx, out, SESSION_TIMEOUT, wait, what) {
             self.members.clear();
         }

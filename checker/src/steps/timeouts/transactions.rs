@@ -1,6 +1,7 @@
 //! Transactions that stay open for too long.
 
 use super::{Wait, Watch};
+use crate::evidence::cite;
 use crate::evidence::conditions::{Conditions, Surroundings};
 use crate::evidence::context::Context;
 use crate::evidence::history::SimTime;
@@ -48,7 +49,9 @@ impl OpenTransactions {
             // The coordinator's periodic search skips a transaction while a change of it is being written.
             let busy = Duration::from_nanos(open.changed.0.saturating_sub(open.began.0));
             let wait = Wait { from: open.began, to: at, timeout: timeout.max(busy) + watch.timers.transaction_check };
-            !watch.check(ctx, out, TRANSACTION_TIMEOUT, wait, || format!("a transaction of {id} stayed open"))
+            !watch.check(ctx, out, TRANSACTION_TIMEOUT, wait, || {
+                format!("a transaction of {id} stayed open", id = cite::transactional_id(&id))
+            })
         });
     }
 }
@@ -102,7 +105,7 @@ impl DecidedTransactions {
                 timeout: watch.commit * 2,
             };
             !watch.check(ctx, out, TRANSACTION_TIMEOUT, wait, || {
-                format!("a decided transaction of {id} waited for its markers")
+                format!("a decided transaction of {id} waited for its markers", id = cite::transactional_id(&id))
             })
         });
     }

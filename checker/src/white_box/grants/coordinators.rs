@@ -2,6 +2,7 @@
 
 use super::WhiteBox;
 use crate::evidence::calls::Call;
+use crate::evidence::cite;
 use crate::evidence::grant::MarkerRequest;
 use crate::findings::{Checked, ensure};
 use broker_types::TransactionState::{CompleteAbort, CompleteCommit, Ongoing, PrepareAbort, PrepareCommit};
@@ -48,7 +49,9 @@ impl WhiteBox {
             (state.producer, state.producer_epoch, state.state) == (producer, epoch, Ongoing)
                 && partition.is_none_or(|partition| state.partitions.contains(&partition))
         };
-        self.check_transaction(call, id, &allows, &|| format!("confirmed an open transaction of {id} in epoch {epoch}"))
+        self.check_transaction(call, id, &allows, &|| {
+            format!("confirmed an open transaction of {id} in epoch {epoch}", id = cite::transactional_id(&id))
+        })
     }
 
     pub(super) fn check_transaction_end(&self, call: Call, id: &TransactionalId, commit: bool) -> Checked {
@@ -91,7 +94,10 @@ impl WhiteBox {
         };
         ensure(states.iter().any(allows), || {
             [
-                format!("confirmed the assignment of member {member} of group {group} in epoch {epoch}"),
+                format!(
+                    "confirmed the assignment of member {member} of group {group} in epoch {epoch}",
+                    group = cite::group(&group)
+                ),
                 last_commit(states.last().map(|last| last as _)),
             ]
         })

@@ -9,6 +9,7 @@ mod replicas;
 
 use super::WhiteBox;
 use crate::evidence::calls::Call;
+use crate::evidence::cite;
 use crate::evidence::context::seconds;
 use crate::evidence::grant::{Grant, LogEnd};
 use crate::evidence::history::SimTime;
@@ -39,7 +40,7 @@ pub(super) struct Past {
 impl WhiteBox {
     /// Checks a message that `call.broker` sends at `call.ended`. For a response, `call.sent` is the time of its request.
     pub fn granted(&mut self, call: Call, grant: &Grant) {
-        let (checked, partition) = self.check_grant(call, grant);
+        let ((checked, partition), cited) = cite::during(|| self.check_grant(call, grant));
         if let Grant::Decision(request) = grant {
             self.coordinators.transactions.marker_sent(call.ended, *request);
         }
@@ -48,6 +49,7 @@ impl WhiteBox {
         self.findings.opportunity(RIGHT_TO_SEND, 1);
         let (Err([did, but]), ctx) = (result, &self.ctx) else { return };
         self.findings.find(RIGHT_TO_SEND, ctx, None, Some(call.ended), || {
+            cite::resume(cited);
             let sender = ctx.node_name(call.broker);
             let did = format!("{sender} {did} at {}", seconds(call.ended));
             let proof = match partition {

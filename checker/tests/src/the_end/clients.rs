@@ -45,7 +45,8 @@ fn a_group_may_stop_only_in_a_partition_that_a_loss_reaches() {
             offsets: Some((Offset(position), Offset(9))),
             producers: Vec::new(),
         };
-        let canaries = vec![Canary { what: "read".to_owned(), error: Some("it stopped".to_owned()), awaited }];
+        let canaries =
+            vec![Canary { what: "read".to_owned(), error: Some("it stopped".to_owned()), code: None, awaited }];
         let lost = Lost::Marker { partition: partition(0), producer: ProducerId(1), offsets: Offset(4)..Offset(6) };
         passes(&EndState { canaries, ..EndState::default() }, lost)
     };

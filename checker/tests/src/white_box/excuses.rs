@@ -82,7 +82,8 @@ fn a_loss_of_offsets_reaches_only_the_groups_that_existed() {
     let ctx = Context { ledger: Some(judge.ledger()), lineage: Some(judge.lineage()), ..unclean };
     let may_stall = |name: &str| {
         let awaited = Awaited { group: Some(name.into()), partition: Some(data()), ..Awaited::default() };
-        let canaries = vec![Canary { what: "read".to_owned(), error: Some("it stopped".to_owned()), awaited }];
+        let canaries =
+            vec![Canary { what: "read".to_owned(), error: Some("it stopped".to_owned()), code: None, awaited }];
         fired(&converged(&EndState { canaries, ..EndState::default() }, &ctx)).is_empty()
     };
     assert_eq!(["billing", "stock"].map(may_stall), [true, false], "{:?}", ctx.ledger);

@@ -1,5 +1,7 @@
 //! The known bugs of Apache Kafka, with their signs and their symptoms.
 
+use broker_types::ErrorCode;
+use checker::{Facts, Reason, Symptom};
 use reports::{NO_EXCEPTION, NO_NODE_FAILURE};
 use scenarios_runner::cluster::derived::signs::{
     ANSWERED_BEFORE_COMMIT, CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY, LEADS_AFTER_REMOVAL,
@@ -18,26 +20,15 @@ pub(super) enum Sign {
     /// The second line, if the same node has logged the first one before.
     LoggedAfter(Parts, Parts),
     Derived(&'static str),
-    /// A line in the evidence of a violation. Any other violation of the bug's own checks needs it too.
-    Evidence(Parts),
-    /// The same for a line that a function recognizes.
-    EvidenceWith(fn(&str) -> bool),
-}
-
-/// Whether a batch has the offset that was due, with zeros in place of its first bytes. A sector can end anywhere in that field.
-pub(super) fn has_torn_offset(line: &str) -> bool {
-    let offsets = || {
-        let (batch, before) = line.split_once(" follows batch ")?;
-        let found: u64 = batch.rsplit_once("batch ")?.1.split_once("..=")?.0.parse().ok()?;
-        let last: u64 = before.split_once("..=")?.1.split(' ').next()?.parse().ok()?;
-        Some((found, last + 1))
-    };
-    offsets().is_some_and(|(found, due)| found < due && (0..8).any(|kept| due % (1 << (8 * kept)) == found))
+    /// A line of Kafka or of a program that a violation quotes. Any other violation of the bug's own checks needs it too.
+    Quoted(Parts),
+    /// The same for a fact of a violation.
+    Fact(fn(&Facts) -> bool),
 }
 
 /// Where the symptoms of a bug can be.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reach {
+pub(super) enum BugScope {
     /// In the partitions and groups that its sign names.
     Partition,
     /// The same, and its own checks fail for the node with the sign.
@@ -61,7 +52,7 @@ pub(super) struct Bug {
     /// Further checks that can fail with it. `None` if it loses or changes records, after which any check of those records can.
     pub(super) effects: Option<&'static [&'static str]>,
     pub(super) sign: Sign,
-    pub(super) reach: Reach,
+    pub(super) scope: BugScope,
 }
 
 const OF_NODES: &[&str] = &[NO_EXCEPTION, NO_NODE_FAILURE];
@@ -98,7 +89,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["converges"],
         effects: Some(OUTAGE),
         sign: Sign::Logged(&["Unable to start fetching", "InconsistentTopicIdException"]),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "KAFKA-20322",
@@ -107,7 +98,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["client-progress", "hanging-transaction", "transactions-decided"],
         effects: Some(&["canaries", "prompt-answer", "transaction-timeout", "unresolved-op"]),
         sign: Sign::Logged(&["WRITE_TXN_MARKERS with version 2"]),
-        reach: Reach::Transactions,
+        scope: BugScope::Transactions,
     },
     Bug {
         name: "KAFKA-15489",
@@ -115,8 +106,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &["3.7.0"],
         checks: &["deposed-leader"],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["still acted as leader of quorum epoch"]),
-        reach: Reach::Partition,
+        sign: Sign::Fact(|facts| facts.symptom == Some(Symptom::StaleQuorumLeader)),
+        scope: BugScope::Partition,
     },
     Bug {
         name: "KAFKA-16541",
@@ -124,8 +115,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &["3.8.0"],
         checks: OF_NODES,
         effects: Some(OUTAGE),
-        sign: Sign::Evidence(&["Malformed line in checkpoint file", "leader-epoch-checkpoint"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["Malformed line in checkpoint file", "leader-epoch-checkpoint"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "KAFKA-16814",
@@ -133,8 +124,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &["3.7.1"],
         checks: OF_NODES,
         effects: Some(OUTAGE),
-        sign: Sign::Evidence(&["does not have a topic ID"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["does not have a topic ID"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "KAFKA-19571",
@@ -142,8 +133,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &["4.0.2", "4.1.2", "4.2.0"],
         checks: &[NO_NODE_FAILURE],
         effects: Some(OUTAGE),
-        sign: Sign::Evidence(&["ClosedChannelException in FileRecords.flush"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["ClosedChannelException in FileRecords.flush"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "directory-change-clears-eligible-leaders",
@@ -152,7 +143,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["eligible-leaders"],
         effects: Some(&[]),
         sign: Sign::Derived(CLEARED_WITH_DIRECTORY),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "KAFKA-20734",
@@ -168,7 +159,7 @@ pub(super) const BUGS: &[Bug] = &[
         ],
         effects: Some(&["canaries", "compacted-last-value", "contiguity", "transaction-data", "transactions-decided"]),
         sign: Sign::Logged(&["while trying to send transaction markers", "likely deleted already"]),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "offline-partition-forgets-its-leaders",
@@ -177,7 +168,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["leader-everywhere"],
         effects: Some(OUTAGE),
         sign: Sign::Derived(CLEARED_WHILE_OFFLINE),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "coordinator-forgets-assignors",
@@ -185,8 +176,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["fatal-error"],
         effects: Some(&["canaries"]),
-        sign: Sign::Evidence(&["gets the fatal error INCONSISTENT_GROUP_PROTOCOL"]),
-        reach: Reach::Partition,
+        sign: Sign::Fact(|facts| facts.errors.contains(ErrorCode::InconsistentGroupProtocol.name())),
+        scope: BugScope::Partition,
     },
     Bug {
         name: "recovery-deletes-segments",
@@ -195,7 +186,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["committed-truncated", "metadata-leader-completeness", "metadata-truncated", "recovered-log"],
         effects: None,
         sign: Sign::Logged(&["Found invalid offset during recovery"]),
-        reach: Reach::Replica,
+        scope: BugScope::Replica,
     },
     Bug {
         name: "unregistered-broker-writes",
@@ -204,7 +195,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["log-matching"],
         effects: None,
         sign: Sign::Derived(WROTE_UNREGISTERED),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "failed-sync-loses-metadata",
@@ -218,7 +209,7 @@ pub(super) const BUGS: &[Bug] = &[
         ],
         effects: None,
         sign: Sign::Logged(&["Error while flushing log for __cluster_metadata"]),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "replaced-reassignment-never-ends",
@@ -226,8 +217,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["reassignment"],
         effects: Some(&["reassignments-end"]),
-        sign: Sign::Evidence(&["without being a replica, or is in both"]),
-        reach: Reach::Partition,
+        sign: Sign::Fact(|facts| facts.symptom == Some(Symptom::ContradictoryMove)),
+        scope: BugScope::Partition,
     },
     Bug {
         name: "rebuilt-replica-shows-aborted-records",
@@ -236,7 +227,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["aborted-read"],
         effects: Some(&[]),
         sign: Sign::Logged(&["Updated the epoch cache from remote tier"]),
-        reach: Reach::Replica,
+        scope: BugScope::Replica,
     },
     Bug {
         name: "truncation-deletes-tiered-records",
@@ -245,7 +236,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["lost-write"],
         effects: None,
         sign: Sign::Logged(&["Deleted remote log segment", "due to leader-epoch-cache truncation"]),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "static-member-fences-itself",
@@ -253,8 +244,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["fatal-error"],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["gets the fatal error UNRELEASED_INSTANCE_ID"]),
-        reach: Reach::Partition,
+        sign: Sign::Fact(|facts| facts.errors.contains(ErrorCode::UnreleasedInstanceId.name())),
+        scope: BugScope::Partition,
     },
     Bug {
         name: "late-registration",
@@ -263,7 +254,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["brokers-unfenced"],
         effects: Some(OUTAGE),
         sign: Sign::Logged(&["heartbeat request but received error STALE_BROKER_EPOCH"]),
-        reach: Reach::Node,
+        scope: BugScope::Node,
     },
     Bug {
         name: "duplicate-log-directories",
@@ -271,8 +262,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: OF_NODES,
         effects: Some(OUTAGE),
-        sign: Sign::Evidence(&["Duplicate log directories for"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["Duplicate log directories for"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "torn-batch-header",
@@ -280,8 +271,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["log-readable"],
         effects: None,
-        sign: Sign::EvidenceWith(has_torn_offset),
-        reach: Reach::Partition,
+        sign: Sign::Fact(|facts| facts.symptom == Some(Symptom::TornOffset)),
+        scope: BugScope::Partition,
     },
     Bug {
         name: "empty-time-index-expires-records",
@@ -290,7 +281,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["deleted-segments"],
         effects: None,
         sign: Sign::Logged(&["largestRecordTimestamp=0) due to log retention time"]),
-        reach: Reach::Replica,
+        scope: BugScope::Replica,
     },
     Bug {
         name: "full-time-index",
@@ -298,8 +289,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: OF_NODES,
         effects: Some(OUTAGE),
-        sign: Sign::Evidence(&["in TimeIndex.maybeAppend"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["in TimeIndex.maybeAppend"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "raised-minimum-loses-records",
@@ -308,7 +299,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["eligible-leaders"],
         effects: None,
         sign: Sign::Derived(SHRUNK_BY_OLD_MINIMUM),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "returning-replica-is-eligible",
@@ -317,7 +308,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["eligible-leaders"],
         effects: None,
         sign: Sign::Derived(RETURNED_AS_ELIGIBLE),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "minimum-isr-of-partition-0",
@@ -326,7 +317,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["eligible-leaders"],
         effects: Some(&[]),
         sign: Sign::Derived(UNEVEN_REPLICAS),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "late-isr-change-loses-records",
@@ -338,7 +329,7 @@ pub(super) const BUGS: &[Bug] = &[
             &["name=alter-partition]", "isconnect"],
             &["Failed to alter partition", "INELIGIBLE_REPLICA"],
         ),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "new-replica-repeats-deleted-record",
@@ -346,8 +337,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["duplicate"],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["(producer-trimmed)"]),
-        reach: Reach::Partition,
+        sign: Sign::Fact(|facts| facts.documented_by.as_deref() == Some(Reason::ProducerTrimmed.name())),
+        scope: BugScope::Partition,
     },
     Bug {
         name: "share-groups-skip-records",
@@ -355,8 +346,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["share-skipped"],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["starts at the latest offset, and no earlier accept or reject"]),
-        reach: Reach::Partition,
+        sign: Sign::Fact(|facts| facts.symptom == Some(Symptom::SkippedFirstRecords)),
+        scope: BugScope::Partition,
     },
     Bug {
         name: "uncopied-segments-leave-the-disk",
@@ -365,7 +356,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["nonmonotonic-poll"],
         effects: Some(&[]),
         sign: Sign::LoggedAfter(&["Truncating", "below high watermark"], &["due to local log retention"]),
-        reach: Reach::Replica,
+        scope: BugScope::Replica,
     },
     Bug {
         name: "recovery-leaves-a-hole",
@@ -374,7 +365,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["committed-on-disk", "contiguity", "isr-complete", "log-matching", "lost-write", "replicas-equal"],
         effects: None,
         sign: Sign::Derived(OPENED_WITH_HOLE),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "index-above-its-limit",
@@ -382,8 +373,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: OF_NODES,
         effects: Some(OUTAGE),
-        sign: Sign::Evidence(&["IllegalArgumentException in AbstractIndex.resize"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["IllegalArgumentException in AbstractIndex.resize"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "move-is-stopped-while-it-ends",
@@ -391,8 +382,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &[NO_EXCEPTION],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["NullPointerException in ReplicaAlterLogDirsThread.updateReassignmentState"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["NullPointerException in ReplicaAlterLogDirsThread.updateReassignmentState"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "streams-member-misses-its-tasks",
@@ -401,7 +392,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["canaries"],
         effects: Some(&[]),
         sign: Sign::Derived(TASKS_NOT_REPEATED),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "voter-truncates-to-its-snapshot",
@@ -409,8 +400,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &[NO_NODE_FAILURE],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["Log doesn't have a last fetch epoch and there is a snapshot"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["Log doesn't have a last fetch epoch and there is a snapshot"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "share-fetch-has-no-range",
@@ -418,8 +409,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &[NO_EXCEPTION],
         effects: Some(&["error-reason"]),
-        sign: Sign::Evidence(&["IllegalArgumentException in SharePartition.acquire"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["IllegalArgumentException in SharePartition.acquire"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "group-without-protocol-is-converted",
@@ -427,8 +418,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &[NO_EXCEPTION],
         effects: Some(&["error-reason"]),
-        sign: Sign::Evidence(&["NoSuchElementException in ConsumerGroup.fromClassicGroup"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["NoSuchElementException in ConsumerGroup.fromClassicGroup"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "streams-endpoint-without-topic",
@@ -436,8 +427,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &[NO_EXCEPTION],
         effects: Some(&["error-reason"]),
-        sign: Sign::Evidence(&["NoSuchElementException in EndpointToPartitionsManager.endpointToPartitions"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["NoSuchElementException in EndpointToPartitionsManager.endpointToPartitions"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "removed-replica-stays-eligible",
@@ -446,7 +437,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["leader-everywhere"],
         effects: Some(OUTAGE),
         sign: Sign::Derived(REMOVED_BUT_ELIGIBLE),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "throttled-share-fetch-drops-records",
@@ -455,7 +446,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["share-skipped"],
         effects: Some(&[]),
         sign: Sign::Derived(SHARE_FETCH_THROTTLED),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "stop-during-start",
@@ -463,8 +454,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &[NO_EXCEPTION],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["NullPointerException", "raftManager", "is null"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["NullPointerException", "raftManager", "is null"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "broker-skips-lost-metadata",
@@ -473,7 +464,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &[NO_EXCEPTION],
         effects: Some(OUTAGE),
         sign: Sign::Derived(METADATA_WITH_HOLE),
-        reach: Reach::Node,
+        scope: BugScope::Node,
     },
     Bug {
         name: "single-voter-commits-before-sync",
@@ -482,7 +473,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["metadata-leader-completeness"],
         effects: None,
         sign: Sign::Derived(SINGLE_VOTER_LOST_BATCH),
-        reach: Reach::Replica,
+        scope: BugScope::Replica,
     },
     Bug {
         name: "old-session-outlasts-registration",
@@ -491,7 +482,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &[NO_NODE_FAILURE],
         effects: Some(OUTAGE),
         sign: Sign::LoggedAfter(&["DUPLICATE_BROKER_REGISTRATION"], &["unable to register with the controller quorum"]),
-        reach: Reach::Node,
+        scope: BugScope::Node,
     },
     Bug {
         name: "new-coordinator-returns-older-offsets",
@@ -500,7 +491,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["linearizable-offset", "lost-offset"],
         effects: Some(&[]),
         sign: Sign::Derived(ANSWERED_BEFORE_COMMIT),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "stale-join-hides-offsets",
@@ -509,7 +500,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["offset-answers"],
         effects: Some(&["canaries", "linearizable-offset", "lost-offset"]),
         sign: Sign::Logged(&["Converted the empty consumer group to a classic group"]),
-        reach: Reach::Partition,
+        scope: BugScope::Partition,
     },
     Bug {
         name: "new-topic-inherits-deleted-settings",
@@ -518,7 +509,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["deleted-segments"],
         effects: None,
         sign: Sign::Derived(STARTED_AFTER_NAMESAKE),
-        reach: Reach::Replica,
+        scope: BugScope::Replica,
     },
     Bug {
         name: "share-offsets-wait-for-a-retry",
@@ -526,8 +517,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["prompt-answer"],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["answered DescribeShareGroupOffsets"]),
-        reach: Reach::Node,
+        sign: Sign::Fact(|facts| facts.api.as_deref() == Some("DescribeShareGroupOffsets")),
+        scope: BugScope::Node,
     },
     Bug {
         name: "retention-starts-before-cleaner",
@@ -535,8 +526,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &[NO_EXCEPTION],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["IllegalStateException in LogCleanerManager.resumeCleaning"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["IllegalStateException in LogCleanerManager.resumeCleaning"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "cleaner-has-two-checkpoints",
@@ -544,8 +535,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: OF_NODES,
         effects: Some(&["cleanup-progress"]),
-        sign: Sign::Evidence(&["IllegalStateException in LogCleanerManager.allCleanerCheckpoints"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["IllegalStateException in LogCleanerManager.allCleanerCheckpoints"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "flush-meets-closed-index",
@@ -553,8 +544,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &[NO_EXCEPTION],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["NullPointerException in AbstractIndex.flush"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["NullPointerException in AbstractIndex.flush"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "removed-voter-answers-late",
@@ -562,8 +553,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: OF_NODES,
         effects: Some(&[]),
-        sign: Sign::Evidence(&["Unexpected acknowledgement from non-voter"]),
-        reach: Reach::Node,
+        sign: Sign::Quoted(&["Unexpected acknowledgement from non-voter"]),
+        scope: BugScope::Node,
     },
     Bug {
         name: "truncated-voter-skips-voter-changes",
@@ -572,7 +563,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["linearizable-voters", "quorum-high-watermark", "quorum-roles", "voter-changes"],
         effects: Some(&[]),
         sign: Sign::Derived(VOTERS_AT_TRUNCATED_OFFSET),
-        reach: Reach::Node,
+        scope: BugScope::Node,
     },
     Bug {
         name: "removed-leader-never-resigns",
@@ -581,7 +572,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["brokers-unfenced", "deposed-leader"],
         effects: Some(OUTAGE),
         sign: Sign::Derived(LEADS_AFTER_REMOVAL),
-        reach: Reach::Cluster,
+        scope: BugScope::Cluster,
     },
     Bug {
         name: "voter-confirms-unsynced-tail",
@@ -590,7 +581,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["right-to-send"],
         effects: Some(&[]),
         sign: Sign::Derived(OPENED_WITHOUT_SYNC),
-        reach: Reach::Replica,
+        scope: BugScope::Replica,
     },
     // Its sign is on the broker that gets the markers.
     Bug {
@@ -600,7 +591,7 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["transaction-markers"],
         effects: Some(&[]),
         sign: Sign::Derived(MARKERS_BEFORE_REGISTRATION),
-        reach: Reach::Node,
+        scope: BugScope::Node,
     },
     // Only the programs in docs/findings can see these three.
     Bug {
@@ -609,8 +600,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["command"],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["was reported as delivered, but the log has"]),
-        reach: Reach::Partition,
+        sign: Sign::Quoted(&["was reported as delivered, but the log has"]),
+        scope: BugScope::Partition,
     },
     Bug {
         name: "removed-member-commits",
@@ -618,8 +609,8 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["command"],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["The removed member has committed", "which another member owns"]),
-        reach: Reach::Partition,
+        sign: Sign::Quoted(&["The removed member has committed", "which another member owns"]),
+        scope: BugScope::Partition,
     },
     Bug {
         name: "static-leader-misses-new-partitions",
@@ -627,7 +618,7 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["command"],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["After 60 s, the only member has"]),
-        reach: Reach::Partition,
+        sign: Sign::Quoted(&["After 60 s, the only member has"]),
+        scope: BugScope::Partition,
     },
 ];

@@ -6,9 +6,9 @@ mod place;
 mod tests;
 
 use broker_types::TopicName;
-use bugs::{BUGS, Bug, Parts, Reach, Sign};
+use bugs::{BUGS, Bug, BugScope, Parts, Sign};
 use checker::{CheckInfo, Reason, Violation};
-use place::Place;
+use place::Sighting;
 use reports::RunReport;
 use reports::kafka::Kafka;
 use reports::text::list;
@@ -38,14 +38,14 @@ fn has_fix(version: &str, bug: &Bug) -> bool {
 }
 
 fn shows(violation: &Violation, parts: Parts) -> bool {
-    violation.evidence.iter().any(|line| parts.iter().all(|part| line.contains(part)))
+    violation.facts.quoted.iter().any(|line| parts.iter().all(|part| line.contains(part)))
 }
 
 /// Whether a violation has the sign. `None` for a sign that is not in the evidence.
 fn has_sign(violation: &Violation, sign: Sign) -> Option<bool> {
     match sign {
-        Sign::Evidence(parts) => Some(shows(violation, parts)),
-        Sign::EvidenceWith(recognizes) => Some(violation.evidence.iter().any(|line| recognizes(line))),
+        Sign::Quoted(parts) => Some(shows(violation, parts)),
+        Sign::Fact(recognizes) => Some(recognizes(&violation.facts)),
         Sign::Logged(_) | Sign::LoggedAfter(..) | Sign::Derived(_) => None,
     }
 }
@@ -60,15 +60,15 @@ struct Run<'a> {
 
 impl Run<'_> {
     /// Each place with the sign of a bug.
-    fn sightings(&self, bug: &Bug) -> Vec<Place> {
+    fn sightings(&self, bug: &Bug) -> Vec<Sighting> {
         let logged = |parts| {
             self.kafka.lines_with(parts).map(|(at, node, line)| place::place_of_line(self.layout, at, node, line))
         };
         match bug.sign {
             Sign::Logged(parts) => logged(parts).collect(),
             Sign::LoggedAfter(first, parts) => {
-                let earlier: Vec<Place> = logged(first).collect();
-                let follows = |later: &Place, one: &Place| {
+                let earlier: Vec<Sighting> = logged(first).collect();
+                let follows = |later: &Sighting, one: &Sighting| {
                     one.nodes == later.nodes && one.at <= later.at && one.subjects.is_subset(&later.subjects)
                 };
                 logged(parts).filter(|later| earlier.iter().any(|one| follows(later, one))).collect()
@@ -77,16 +77,16 @@ impl Run<'_> {
                 let own = self.signs.iter().filter(|((other, ..), _)| *other == sign);
                 own.map(|((_, node, partition), at)| place::place_of_line(self.layout, *at, *node, partition)).collect()
             }
-            Sign::Evidence(_) | Sign::EvidenceWith(_) => {
+            Sign::Quoted(_) | Sign::Fact(_) => {
                 let own = self.violations.iter().filter(|violation| has_sign(violation, bug.sign) == Some(true));
-                own.map(|one| Place { at: one.at_ns.map(Duration::from_nanos), ..place::place_of(self.layout, one) })
+                own.map(|one| Sighting { at: one.at_ns.map(Duration::from_nanos), ..place::place_of(self.layout, one) })
                     .collect()
             }
         }
     }
 
     /// Whether a violation at `place` can be a symptom of the bug whose sign is at `sign`.
-    fn explains(&self, bug: &Bug, sign: &Place, (violation, place): (&Violation, &Place)) -> bool {
+    fn explains(&self, bug: &Bug, sign: &Sighting, (violation, place): (&Violation, &Sighting)) -> bool {
         let (check, info) = (violation.check.as_str(), CheckInfo::find(&violation.check));
         let is_own = bug.checks.contains(&check);
         if let (Some(has_it), true) = (has_sign(violation, bug.sign), is_own) {
@@ -111,20 +111,20 @@ impl Run<'_> {
             name.starts_with(TopicName::METADATA) && quorum_has_lost() || is_promise && place::is_of_coordinators(name)
         };
         let follows_from_loss = bug.effects.is_none() && !is_own && sign.subjects.iter().any(rests_on);
-        match bug.reach {
-            Reach::Transactions => check != "client-progress" || shows(violation, &["transactional id"]),
-            Reach::Cluster => true,
-            Reach::Node if is_own => is_on_node,
-            Reach::Node => is_on_node || place::with_homes(self.layout, place).any(has_replica_there),
+        match bug.scope {
+            BugScope::Transactions => check != "client-progress" || !violation.facts.transactional_ids.is_empty(),
+            BugScope::Cluster => true,
+            BugScope::Node if is_own => is_on_node,
+            BugScope::Node => is_on_node || place::with_homes(self.layout, place).any(has_replica_there),
             // The voter that has lost its log elects another one.
-            Reach::Replica if is_own => (is_on_node || check == "metadata-leader-completeness") && is_in_partition,
+            BugScope::Replica if is_own => (is_on_node || check == "metadata-leader-completeness") && is_in_partition,
             _ => is_in_partition || follows_from_loss || is_promise && place.subjects.is_empty(),
         }
     }
 
     /// The bug behind each violation. A sign counts only if one of the bug's own checks has failed within its reach.
     fn bugs(&self) -> Vec<Option<&'static Bug>> {
-        let places: Vec<Place> =
+        let places: Vec<Sighting> =
             self.violations.iter().map(|violation| place::place_of(self.layout, violation)).collect();
         let symptoms = || self.violations.iter().zip(&places);
         let is_own = |bug: &Bug, violation: &Violation| bug.checks.contains(&violation.check.as_str());
@@ -132,11 +132,12 @@ impl Run<'_> {
         let mut seen = Vec::new();
         let versions = || self.kafka.upgrade_to.iter().chain([&self.kafka.version]);
         for bug in BUGS.iter().filter(|bug| !versions().all(|version| has_fix(version, bug))) {
-            let has_struck = |sign: &Place| symptoms().any(|one| is_own(bug, one.0) && self.explains(bug, sign, one));
+            let has_struck =
+                |sign: &Sighting| symptoms().any(|one| is_own(bug, one.0) && self.explains(bug, sign, one));
             seen.extend(self.sightings(bug).into_iter().filter(has_struck).map(|sign| (bug, sign)));
         }
 
-        let best = |symptom: (&Violation, &Place)| {
+        let best = |symptom: (&Violation, &Sighting)| {
             let possible = seen.iter().filter(|(bug, sign)| self.explains(bug, sign, symptom));
             possible.map(|(bug, _)| *bug).min_by_key(|bug| !is_own(bug, symptom.0))
         };
@@ -152,6 +153,7 @@ fn distinct(all: impl Iterator<Item = String>) -> Vec<String> {
 
 /// Marks the known violations. The run itself gets a name only if it has no other, apart from those that Kafka documents.
 pub(crate) fn name_known_bugs(report: &mut RunReport, signs: &Signs, layout: &Layout) -> Option<()> {
+    let documented = reports::documented_rule(report).map(|rule| format!(" {rule}")).unwrap_or_default();
     let kafka = report.timeline.kafka.as_mut().filter(|_| !report.violations.is_empty())?;
     let bugs = Run { kafka, signs, layout, violations: &report.violations }.bugs();
     // A slow answer says least about the harm, and then an exception alone.
@@ -172,8 +174,6 @@ pub(crate) fn name_known_bugs(report: &mut RunReport, signs: &Signs, layout: &La
     let others = report.violations.iter().zip(&bugs).filter(|(one, bug)| bug.is_none() && Reason::of(one).is_none());
     let others = distinct(others.map(|(one, _)| one.check.clone()));
     if others.is_empty() {
-        let documented =
-            report.known.strip_prefix("Yes,").filter(|rest| rest.starts_with(" Kafka")).unwrap_or_default();
         report.known = format!("Yes, the run has the signs of {signs}{documented}");
         kafka.known_bug = Some(first.name.to_owned());
     } else {

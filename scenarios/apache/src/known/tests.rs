@@ -17,7 +17,11 @@ fn names(version: &str, line: &str, violations: &[(&str, u64, &str)]) -> Vec<Opt
 
     let violation = |(check, second, evidence): &(&str, u64, &str)| {
         let mut result = checker::CheckResult::new(check);
-        result.violate("", vec![(*evidence).to_owned()], Some(second * 1_000_000_000));
+        let mut proof = checker::Proof::default();
+        proof.facts.quoted.push((*evidence).to_owned());
+        proof.facts.latest_ns = evidence.contains("acknowledged at 8").then_some(8_000_000_000);
+        proof.facts.grouped_as = evidence.strip_prefix("grouped as: ").map(str::to_owned);
+        result.violate("", proof, Some(second * 1_000_000_000));
         result.violations.remove(0)
     };
     let violations: Vec<Violation> = violations.iter().map(violation).collect();
@@ -72,12 +76,4 @@ fn each_finding_has_a_name_and_each_check_exists() {
                 || [reports::NO_EXCEPTION, reports::NO_NODE_FAILURE, "command"].contains(check)
         );
     }
-}
-
-#[test]
-fn only_an_offset_without_its_first_bytes_is_torn() {
-    let line = |base| {
-        format!("t-0 on broker-1: batch {base}..={base} of leader epoch 0 follows batch 600..=605 of leader epoch 0")
-    };
-    assert_eq!([0, 94, 95, 605, 606].map(|base| bugs::has_torn_offset(&line(base))), [true, true, false, false, false]);
 }

@@ -3,8 +3,8 @@
 use super::Judged;
 use super::member::Secrets;
 use broker_types::lean::LeanMap;
+use checker::cite;
 use checker::{CheckResult, SimTime};
-use reports::GROUPED_AS;
 use reports::guests::ASSERTION;
 use serde::Deserialize;
 use serde_json::Value;
@@ -131,7 +131,8 @@ impl Assertions {
             out.marks.extend(tally.must_hold.then(|| (format!("{ASSERTION}{id}"), judged)));
             if let Some((at, instance, details)) = &tally.failure {
                 let mut evidence = vec![format!("an assertion of {} failed: {id}", who(*instance))];
-                evidence.extend(details.iter().map(|line| secrets.hide(line)).chain([format!("{GROUPED_AS}{id}")]));
+                evidence.extend(details.iter().map(|line| secrets.hide(line)));
+                let evidence = cite::proof(|| [evidence, vec![cite::grouped_as(&id)]].concat());
                 check.violate("The assertions of the application hold.", evidence, Some(at.0));
             }
         }

@@ -132,11 +132,12 @@ pub(super) fn judge(activity: &Activity, doubt: Option<&str>, out: &mut Judged) 
         (Some(exit), None) => {
             let first = format!("the check {}{}", exit.phrase(), last(1));
             check.opportunity(1);
-            check.violate(
-                "The application's own check passes.",
-                [first].into_iter().chain(lines.iter().filter(|_| lines.len() > 1).cloned()).collect::<Vec<_>>(),
-                Some(at.0),
-            );
+            let mut proof = checker::Proof::from(vec![first]);
+            if lines.len() > 1 {
+                proof.evidence.extend_from_slice(lines);
+            }
+            proof.facts.quoted.extend_from_slice(lines);
+            check.violate("The application's own check passes.", proof, Some(at.0));
 
             let (times, at) = (counted(*tries as u64, "time"), moment(Duration::from_nanos(at.0)));
             out.lines.extend((*tries > 1).then(|| format!("The check failed {times}, the last time at {at}.")));

@@ -55,7 +55,6 @@ pub use messages::{Exit, Input, Stop};
 pub use recording::{ClientSetup, MAX_SIZE, RECORDING, Recording};
 pub(crate) use scenarios_runner::cluster::mailbox::Order;
 use scenarios_runner::run::{Judged, Seen};
-pub use summary::STOPPED;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 

@@ -8,9 +8,6 @@ use reports::text::{counted, moment};
 use scenarios_runner::run::NOT_REPEATABLE;
 use std::time::Duration;
 
-/// The start of the line about a command that was stopped while keys were missing.
-pub const STOPPED: &str = "trial stopped the command";
-
 const RESTARTS: &str = "If a supervisor would start it again, allow that with --restarts";
 
 /// The most restarts that get a sentence each.
@@ -188,6 +185,7 @@ impl Outside {
         let (cause, others) = (notices.cause().map(refused), notices.others(failed.is_some()).map(refused));
         let instance = notices.failed_instance.or(Some(activity.instance).filter(|_| has_exited || !self.is_system()));
         let last = instance.and_then(|index| activity.output.last_line(index));
+        let quoted = last.as_ref().map(|line| line.text.clone());
         let last = last.map(|line| format!("its last output, at {}: {}", moment(line.at), line.text));
 
         let mut check = CheckResult::new("command");
@@ -209,11 +207,9 @@ impl Outside {
                 judged.lines.extend(
                     notices.lacks().filter(|_| activity.clients.is_empty()).map(|what| format!("Before that, {what}.")),
                 );
-                check.violate(
-                    "The command ends in time, with exit code 0.",
-                    [what].into_iter().chain(last).collect::<Vec<_>>(),
-                    Some(activity.exited.0),
-                );
+                let mut proof = checker::Proof::from([what].into_iter().chain(last).collect::<Vec<_>>());
+                proof.facts.quoted.extend(quoted);
+                check.violate("The command ends in time, with exit code 0.", proof, Some(activity.exited.0));
             }
         }
         judged.lines.extend(others.map(|line| line + "."));
@@ -230,7 +226,9 @@ fn stopped_short(short: &Shortfall, why: Stop, due: Due, judged: &mut Judged) {
         Stop::SizeLimit => ("at the size limit", "; --max-size waits longer"),
         Stop::Asked => ("on request", ""),
     };
-    judged.lines.push(format!("{STOPPED} {when}, with {} missing{option}.", short.missing));
+    let line = format!("trial stopped the command {when}, with {} missing{option}.", short.missing);
+    judged.lines.push(line.clone());
+    judged.caveats.push(line);
     let unproven = "the command was stopped while keys were missing whose input it had not committed";
     judged.gaps.extend((due == Due::Committed).then(|| unproven.to_owned()));
 }

@@ -112,9 +112,9 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
                 outln!("Kafka's log  {}", out.join(recorded::KAFKA_LOG).display());
             }
             if report.exit_code() == super::VIOLATED
-                && let Some(line) = scenarios_search::fixes::line(&report.reproduce, seed, 0, 0)
+                && let Some(test) = scenarios_search::fixes::FixTest::of(&spec)
             {
-                outln!("Test a fix   {line}");
+                outln!("Test a fix   {}", test.line(0, 0));
             }
             if report.account().entries.iter().flat_map(|entry| &entry.causes).any(|cause| !cause.cures.is_empty()) {
                 outln!("Try cures    {} explain {} --cures", program(), quote_path(&out));

@@ -1,6 +1,7 @@
 //! The world's side of the Java agent: its orders for delays, and its reports about threads.
 
 use broker_types::lean::{LeanMap, LeanSet};
+use checker::cite;
 use checker::{CheckResult, Proof};
 use reports::text::{counted, moment};
 use scenarios_file::ThreadDelays;
@@ -76,9 +77,12 @@ impl Threads {
         check.opportunity(1);
         for (host, (at, stacks)) in &self.deadlocks {
             let head = format!("at {}, threads of {host} waited for each other's locks", moment(*at));
-            let group = format!("{}a deadlock in {}", reports::GROUPED_AS, waiting_methods(stacks));
-            let evidence = [&[head][..], stacks, &[group]].concat();
-            let proof = Proof { subject: None, by: Some(host.clone()), evidence };
+            let proof = cite::proof(|| {
+                let methods = waiting_methods(stacks);
+                let group = cite::grouped_as(&format!("a deadlock in {methods}"));
+                cite::with(|facts| facts.code_location = Some(methods));
+                Proof { by: Some(host.clone()), ..[&[head][..], stacks, &[group]].concat().into() }
+            });
             check.violate_and_keep(NO_DEADLOCK.1, proof, u64::try_from(at.as_nanos()).ok());
         }
         self.has_agent.then_some(check)

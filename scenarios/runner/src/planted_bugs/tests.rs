@@ -6,6 +6,7 @@ use super::*;
 fn a_failure_is_compared_with_old_bugs() {
     let of = |check: &str| {
         vec![Violation {
+            facts: Box::default(),
             check: check.to_owned(),
             guarantee: String::new(),
             subject: None,

@@ -82,6 +82,8 @@ pub struct Judged {
     pub gaps: Vec<String>,
     /// Sentences for the report.
     pub lines: Vec<String>,
+    /// See [`reports::Timeline::caveats`].
+    pub caveats: Vec<String>,
     pub entries: Vec<Entry>,
     /// The application's own marks, also those that it has not reached.
     pub marks: Vec<(String, u64)>,

@@ -12,6 +12,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// Why a request at the end of a run has failed, and the code of the error if a broker has returned one.
+pub(super) type Unserved = (String, Option<broker_types::ErrorCode>);
+
 /// What a run leaves to the judge.
 pub(super) struct Evidence {
     pub(super) recorder: Recorder,

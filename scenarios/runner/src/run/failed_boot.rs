@@ -59,6 +59,7 @@ impl NotReady {
             None => end.canaries.push(Canary {
                 what: "the start of the cluster".to_owned(),
                 error: Some(why.clone()),
+                code,
                 awaited,
             }),
         }

@@ -169,12 +169,12 @@ async fn send_canaries(setup: &Setup, topics: &[Topic], is_wanted: impl Fn(&Topi
                 Ok(metadata) => {
                     scene.recorder.sent(op, now(), Outcome::Ok, metadata.offset, None);
                     scene.shared.acked(sending.partition);
-                    canaries.push(Canary { what, error: None, awaited });
+                    canaries.push(Canary { what, error: None, code: None, awaited });
                 }
                 Err(error) => {
                     let code = error.code.name().to_owned();
                     scene.recorder.sent(op, now(), outcome(error.outcome), None, Some(code.clone()));
-                    canaries.push(Canary { what, error: Some(code), awaited });
+                    canaries.push(Canary { what, error: Some(code), code: Some(error.code), awaited });
                 }
             }
         }

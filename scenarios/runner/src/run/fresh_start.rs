@@ -4,6 +4,7 @@
 //! ones, so they show whether the coordinators have recovered.
 
 use super::boot::set_rules;
+use super::evidence::Unserved;
 use super::heal::Recovery;
 use super::setup::Setup;
 use super::{rules, time_limits};
@@ -36,7 +37,8 @@ impl<'a> FreshStart<'a> {
             return Ok(None);
         }
         let name = unused_name(&setup.scenario);
-        let (topic, id) = create(setup, &name).await.map_err(|error| Canary {
+        let (topic, id) = create(setup, &name).await.map_err(|(error, code)| Canary {
+            code,
             what: format!("create topic {name}"),
             error: Some(error),
             awaited: Awaited::default(),
@@ -66,6 +68,7 @@ impl<'a> FreshStart<'a> {
         let timeout = settings.timeout.0.max(TRANSACTION_TIMEOUT.min(longest));
         let work = newcomers::abort_and_commit(admin, scene, name, name, timeout, settings.version);
         Some(Canary {
+            code: None,
             what: format!("abort and commit with the new transactional id {name}"),
             error: self.within(time_limits::CLIENTS, work).await,
             awaited: Awaited { partition: Some(self.partition), producers: vec![name.clone()], ..Awaited::default() },
@@ -86,6 +89,7 @@ impl<'a> FreshStart<'a> {
         let partition = TopicPartition::new(name.as_str(), 0);
         let work = newcomers::read_and_commit(admin, scene, &partition, &group);
         Some(Canary {
+            code: None,
             what: format!("read and commit in the new group {name}"),
             error: self.within(time_limits::groups(scenario), work).await,
             awaited: Awaited {
@@ -125,7 +129,7 @@ fn unused_name(scenario: &Scenario) -> String {
 }
 
 /// Creates a topic with one partition that keeps all records, on the brokers that are left.
-async fn create(setup: &Setup, name: &str) -> Result<(Topic, TopicId), String> {
+async fn create(setup: &Setup, name: &str) -> Result<(Topic, TopicId), Unserved> {
     let (world, scene) = (&setup.cluster.world, &setup.scene);
     let admin = scene.client(setup.admin.clone(), "admin").admin();
     let (session, deadline) = (scene.recorder.session(), world.now() + time_limits::CLIENTS);
@@ -148,7 +152,10 @@ async fn create(setup: &Setup, name: &str) -> Result<(Topic, TopicId), String> {
             return Ok((Topic { replication_factor: u32::try_from(replicas).unwrap_or(1), ..topic }, id));
         }
         if world.now() >= deadline {
-            return Err(answer.map_or_else(|error| error.to_string(), |_| "no controller reports it".to_owned()));
+            return Err(answer.map_or_else(
+                |error| (error.to_string(), Some(error.code)),
+                |_| ("no controller reports it".to_owned(), None),
+            ));
         }
         world.sleep(PAUSE).await;
     }

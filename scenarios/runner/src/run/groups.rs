@@ -1,5 +1,6 @@
 //! The groups at the end of a run: each becomes stable and reads everything, and then its members leave.
 
+use super::evidence::Unserved;
 use super::setup::Setup;
 use super::time_limits;
 use super::wait::Wait;
@@ -100,12 +101,17 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
                 end = group.until(deadline, has_no_members).await;
             }
         }
-        let error = match end {
-            Ok(end) if has_no_members(&end) => None,
-            Ok(end) => Some(format!("it is {:?}", end.state)),
-            Err(error) => Some(error),
+        let (error, code) = match end {
+            Ok(end) if has_no_members(&end) => (None, None),
+            Ok(end) => (Some(format!("it is {:?}", end.state)), None),
+            Err((error, code)) => (Some(error), code),
         };
-        results.canaries.push(Canary { what: format!("leave group {}", group.id), error, awaited: group.awaited() });
+        results.canaries.push(Canary {
+            what: format!("leave group {}", group.id),
+            error,
+            code,
+            awaited: group.awaited(),
+        });
         if group.protocol != GroupProtocol::Share {
             let _ = group.committed().await;
         }
@@ -206,7 +212,7 @@ impl Group<'_> {
     }
 
     /// Returns the state of the group when `is_expected` holds, or the last one before the deadline.
-    async fn until(&self, deadline: SimTime, is_expected: impl Fn(&GroupEnd) -> bool) -> Result<GroupEnd, String> {
+    async fn until(&self, deadline: SimTime, is_expected: impl Fn(&GroupEnd) -> bool) -> Result<GroupEnd, Unserved> {
         let world = &self.setup.cluster.world;
         loop {
             let end = match self.describe().await {
@@ -214,7 +220,7 @@ impl Group<'_> {
                 Err(error) if error.code == ErrorCode::GroupIdNotFound => {
                     Ok(GroupEnd { group: self.id.clone(), state: GroupState::Dead, unowned: Vec::new() })
                 }
-                Err(error) => Err(error.to_string()),
+                Err(error) => Err((error.to_string(), Some(error.code))),
             };
             if end.as_ref().is_ok_and(&is_expected) || world.now() >= deadline {
                 return end;
@@ -223,7 +229,7 @@ impl Group<'_> {
         }
     }
 
-    fn end(&self, (state, members): &Description) -> Result<GroupEnd, String> {
+    fn end(&self, (state, members): &Description) -> Result<GroupEnd, Unserved> {
         let state = match state.as_str() {
             "Empty" => GroupState::Empty,
             "PreparingRebalance" => GroupState::PreparingRebalance,
@@ -232,7 +238,7 @@ impl Group<'_> {
             "Reconciling" => GroupState::Reconciling,
             "Stable" => GroupState::Stable,
             "Dead" => GroupState::Dead,
-            other => return Err(format!("unknown state `{other}`")),
+            other => return Err((format!("unknown state `{other}`"), None)),
         };
         let owned: LeanSet<&TopicPartition> = members.iter().flat_map(|member| &member.partitions).collect();
         let unowned = self.partitions.iter().filter(|(partition, _)| !owned.contains(partition));
@@ -258,13 +264,14 @@ impl Group<'_> {
         if found.as_ref().is_ok_and(|found| found + producers.len() == expected) {
             awaited.producers = producers;
         }
+        let code = found.as_ref().err().map(|error| error.code);
         let error = match found {
             Ok(found) => {
                 (found != expected).then(|| format!("it has {} instead of {expected}", counted(found as u64, "member")))
             }
             Err(error) => Some(error.to_string()),
         };
-        Canary { what: format!("join group {} with every consumer", self.id), error, awaited }
+        Canary { what: format!("join group {} with every consumer", self.id), error, code, awaited }
     }
 
     fn awaited(&self) -> Awaited {
@@ -337,7 +344,12 @@ impl Group<'_> {
         if position.is_err() || producers.len() >= shared.members.expected(self.id.as_str()) {
             awaited.producers = producers;
         }
-        Canary { what: format!("read everything in group {}", self.id), error, awaited }
+        Canary {
+            what: format!("read everything in group {}", self.id),
+            error,
+            code: position.err().map(|error| error.code),
+            awaited,
+        }
     }
 
     /// Reads the committed offsets, and adds them to the history.

@@ -10,6 +10,7 @@ use crate::recorder::moment;
 use crate::recorder::wire::Details;
 use broker_types::CoordinatorKind;
 use broker_types::lean::{LeanCollect, LeanSet, LeanSort};
+use checker::cite;
 use checker::{
     CheckOutcome, CheckResult, Context, History, Isolation, OpKind, Outcome, Progress, Read, SimTime, Verdict,
 };
@@ -63,7 +64,8 @@ pub(super) fn judge(
     // Clients are not blamed for what a broken cluster did to them.
     let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
     let seen = Seen { history: &history, details: &details, ctx: &evidence.context };
-    let Judged { checks: of_application, mut gaps, lines, entries, marks } = clients.judge(&seen, cluster_failed);
+    let Judged { checks: of_application, mut gaps, lines, caveats, entries, marks } =
+        clients.judge(&seen, cluster_failed);
     checks.extend(of_application);
     let (of_threads, about_agent) = evidence.shared.threads(|threads| (threads.check(), threads.remark()));
     checks.extend(of_threads);
@@ -145,6 +147,7 @@ pub(super) fn judge(
         context: evidence.context,
         topics: view.names,
         application: [lines, remarks, of_nodes].concat(),
+        caveats,
         guests: None,
         downtimes: evidence.shared.mailbox(|mailbox| std::mem::take(&mut mailbox.downtimes)),
         kafka: None,
@@ -193,9 +196,8 @@ fn without_upgrade(scenario: &Scenario) -> Option<String> {
 
 /// Why a failure needs no bug of the broker.
 fn known_without_bug(report: &RunReport) -> Option<String> {
-    if let Some(reason) = reports::documented_reason(report) {
-        let advice = reports::advice(report, reason);
-        return Some(format!("Yes, Kafka documents this ({reason}), but the scenario does not allow it.{advice}"));
+    if let Some(rule) = reports::documented_rule(report) {
+        return Some(format!("Yes, {rule}"));
     }
     let is_stuck = report
         .violations
@@ -323,16 +325,19 @@ fn no_panic(panics: &[NodePanic]) -> CheckResult {
         let at = moment(panic.at);
         check.violate(
             "A node does not panic.",
-            vec![
-                format!(
-                    "{} panicked in its process {} at {}: {}",
-                    panic.name,
-                    panic.incarnation,
-                    reports::text::moment(since_start(at)),
-                    panic.message
-                ),
-                format!("at {}", panic.location),
-            ],
+            cite::proof(|| {
+                cite::with(|facts| facts.code_location = Some(panic.location.clone()));
+                vec![
+                    format!(
+                        "{} panicked in its process {} at {}: {}",
+                        cite::node(panic.name.clone()),
+                        panic.incarnation,
+                        reports::text::moment(since_start(at)),
+                        cite::quote(&panic.message)
+                    ),
+                    format!("at {}", panic.location),
+                ]
+            }),
             Some(at.0),
         );
     }

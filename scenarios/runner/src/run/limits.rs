@@ -1,9 +1,10 @@
 //! The check of `[expect] at-most`.
 
+use checker::cite;
 use checker::{CheckResult, NO_EVIDENCE, Verdict};
 use reports::account::{Account, Entry, Kind};
 use reports::text::{moment, number};
-use reports::{AT_MOST, GROUPED_AS, RunReport};
+use reports::{AT_MOST, RunReport};
 use scenarios_file::{Limit, SimDuration};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -28,10 +29,10 @@ pub(super) fn judge(report: &mut RunReport, limits: &BTreeMap<String, Limit>) {
         let mut kinds = [kind].into_iter().chain([Kind::UnknownSends, Kind::NeverSent].into_iter().filter(is_implied));
         let doubt = account.doubt(kind).or((kind == Kind::OutOfOrder && !has_copies).then_some("it needs --copies"));
 
-        if let Some(mut evidence) = kinds.find_map(|kind| excess(account, kind, key, *limit)) {
-            evidence.push(format!("{GROUPED_AS}{key}"));
+        if let Some(evidence) = kinds.find_map(|kind| excess(account, kind, key, *limit)) {
+            let proof = cite::proof(|| [evidence, vec![cite::grouped_as(key)]].concat());
             check.opportunity(1);
-            check.violate_and_keep(GUARANTEE, evidence.into(), None);
+            check.violate_and_keep(GUARANTEE, proof, None);
         } else if let Some(why) = doubt {
             check.not_judge(NO_EVIDENCE, 1);
             gaps.push(format!("the scenario limits {key}, which was not measured: {why}"));

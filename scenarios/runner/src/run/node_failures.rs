@@ -4,6 +4,7 @@
 use crate::cluster::failures::{Explanation, Failure, Kind};
 use crate::cluster::node_name;
 use broker_types::lean::LeanMap;
+use checker::cite;
 use checker::{CheckResult, Proof};
 use reports::text::{counted, moment};
 use reports::{FaultLine, NO_EXCEPTION, NO_NODE_FAILURE};
@@ -43,9 +44,13 @@ fn proof(failure: &Failure) -> Proof {
     };
 
     let mut evidence = vec![format!("at {at}, {phrase}{end}")];
-    evidence.extend_from_slice(&failure.excerpt);
-    evidence.push(format!("{}{}", reports::GROUPED_AS, failure.group()));
-    Proof { subject: None, by: Some(node_name(failure.situation.node)), evidence }
+    evidence.extend(failure.excerpt.iter().map(|line| cite::quote(line).to_owned()));
+    evidence.push(cite::grouped_as(&failure.group()));
+    cite::with(|facts| {
+        facts.code_location.clone_from(&failure.cause);
+        facts.quoted.extend(failure.cause.clone());
+    });
+    Proof { by: Some(node_name(failure.situation.node)), ..evidence.into() }
 }
 
 /// Returns the results of the checks, and sentences about the logged failures that are no violations.
@@ -61,7 +66,11 @@ pub fn judge_failures(failures: &[Failure], faults: &[FaultLine], are_logged: bo
             harmless.entry(failure.group()).or_insert_with(sentence);
         } else if !is_explained(failure, faults) {
             let index = usize::from(is_exception);
-            checks[index].violate_and_keep(NODE_CHECKS[index].1, proof(failure), u64::try_from(at.as_nanos()).ok());
+            checks[index].violate_and_keep(
+                NODE_CHECKS[index].1,
+                cite::proof(|| proof(failure)),
+                u64::try_from(at.as_nanos()).ok(),
+            );
         } else if are_logged && matches!(failure.kind, Kind::Exit(_)) && !at.is_zero() {
             exits.insert(failure.situation.node, format!("At {}, {}", moment(at), failure.phrase_with_error()));
         }

@@ -9,6 +9,7 @@ use crate::nemesis::Schedule;
 use crate::recorder::START;
 use broker_types::TopicIdPartition;
 use checker::CheckResult;
+use checker::cite;
 use futures_util::future::LocalBoxFuture;
 use scenarios_file::{Predicate, SimDuration, Subject};
 use sim::SimTime;
@@ -99,19 +100,20 @@ fn check(setup: &Setup, condition: &Predicate) {
         let time = reports::text::moment(Duration::from_nanos(at));
         let was = reading.map_or("had no value".to_owned(), |reading| format!("was {reading}"));
         let mut evidence = vec![format!("{time}: {} {was}, but the scenario expects {condition}", condition.subject)];
-        let log = match &condition.subject {
-            Subject::Partition { partition, .. } => {
-                evidence.extend(isr(setup, partition.topic.as_str(), partition.partition));
-                Some(partition.to_string())
-            }
-            Subject::GroupGeneration(group) | Subject::GroupLag(group) => Some(format!("group {group}")),
-            _ => None,
-        };
-        let index = result.violations.len();
-        result.violate("The conditions in `[expect] by` hold at their times.", evidence, Some(at));
-        if let Some(violation) = result.violations.get_mut(index) {
-            violation.subject = log.map(|log| checker::Subject { log, offset: None });
-        }
+        let proof = cite::proof(|| {
+            let subject = match &condition.subject {
+                Subject::Partition { partition, .. } => {
+                    evidence.extend(isr(setup, partition.topic.as_str(), partition.partition));
+                    Some(checker::Subject { log: cite::partition(partition.to_string()), offset: None })
+                }
+                Subject::GroupGeneration(group) | Subject::GroupLag(group) => {
+                    Some(cite::subject(checker::SubjectKind::Group, group))
+                }
+                _ => None,
+            };
+            checker::Proof { subject, ..evidence.into() }
+        });
+        result.violate("The conditions in `[expect] by` hold at their times.", proof, Some(at));
     }
 }
 

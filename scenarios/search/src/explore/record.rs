@@ -1,6 +1,7 @@
 //! What a campaign keeps of a run. Workers send it, and the files of shards store it.
 
 use super::{Done, Ending};
+use crate::fixes::FixTest;
 use crate::rerun::{Compared, OtherRun};
 use broker_types::lean::LeanMap;
 use checker::Verdict;
@@ -31,6 +32,8 @@ pub struct Record {
     /// `None` if the run had the expected verdict.
     pub problem: Option<Problem>,
     pub reproduce: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) fix_test: Option<FixTest>,
     /// In hex; `None` if the run did not reach its end.
     pub fingerprint: Option<String>,
     pub events: u64,
@@ -160,6 +163,10 @@ impl Record {
     /// Adds what a report does not have: the crash point, and the faults that never fired.
     pub(super) fn add_spec(&mut self, spec: &RunSpec) {
         self.crash_point = spec.crash_point;
+        if self.problem.is_some() && !self.is(Verdict::Inconclusive) {
+            self.fix_test = FixTest::of(spec);
+        }
+
         let schedule = scenarios_runner::run::schedule(&spec.scenario, spec.seed);
         for step in &schedule.steps {
             self.faults.entry(step.action.word().to_owned()).or_default();

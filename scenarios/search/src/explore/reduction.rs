@@ -47,6 +47,10 @@ impl Reduction {
         (witness.events, witness.why, witness.story, witness.rate) = (self.events, self.why, self.story, self.rate);
 
         let (before, after) = self.command;
-        witness.reproduce = format!("{before}{}{after}", quote_path(dir.join(witness.folder()).join(SCENARIO)));
+        let file = dir.join(witness.folder()).join(SCENARIO);
+        witness.reproduce = format!("{before}{}{after}", quote_path(&file));
+        if let Some(test) = &mut witness.fix_test {
+            test.scenario = file;
+        }
     }
 }

@@ -63,6 +63,8 @@ pub struct Witness {
     pub is_tolerated: bool,
     /// In a hunt, how often it fails with its faults and without them.
     pub rate: Value,
+    #[doc(hidden)]
+    pub fix_test: Option<crate::fixes::FixTest>,
 }
 
 impl Witness {
@@ -224,6 +226,7 @@ impl Summary {
             story: problem.story.clone(),
             drawn_faults: record.drawn_faults,
             rate: Value::Null,
+            fix_test: record.fix_test.clone(),
             is_tolerated: record.is_tolerated(),
             reproduce: record.reproduce.clone(),
         };
@@ -313,8 +316,8 @@ impl Summary {
         }
     }
 
-    fn test_fix(&self, Failure { witness, count, check, .. }: &Failure) -> Option<String> {
-        witness.fingerprint.filter(|_| !check.starts_with(&Verdict::Inconclusive.to_string()))?;
+    fn test_fix(&self, Failure { witness, count, .. }: &Failure) -> Option<String> {
+        witness.fingerprint?;
         // The first try of a hunt has the seed that was chosen because it fails.
         let others = |key: &str| witness.rate["with"][key].as_u64().unwrap_or(0).saturating_sub(1);
         let (failed, runs) = match witness.drawn_faults {
@@ -323,7 +326,7 @@ impl Summary {
             None if witness.scenario == crate::swarm::VARIANT => (0, 0),
             None => (*count, self.scenarios.get(&witness.scenario)?.runs),
         };
-        crate::fixes::line(&witness.reproduce, witness.seed, failed, runs)
+        Some(witness.fix_test.as_ref()?.line(failed, runs))
     }
 
     /// The campaign for people and CI servers. `folders` has the files of some runs, by the signature of their failure.

@@ -20,7 +20,11 @@ impl Record {
     /// Lets the command of a variant name its file in `out`.
     pub fn move_file(&mut self, out: &Path) {
         if let Some(VariantFile { command: (before, after), .. }) = &self.file {
-            self.reproduce = format!("{before}{}{after}", quote_path(VariantFile::path(out, &self.seed)));
+            let file = VariantFile::path(out, &self.seed);
+            self.reproduce = format!("{before}{}{after}", quote_path(&file));
+            if let Some(test) = &mut self.fix_test {
+                test.scenario = file;
+            }
         }
     }
 

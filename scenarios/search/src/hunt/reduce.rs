@@ -9,7 +9,6 @@ use crate::explore::{Done, Ending, Failure, Reduction, Source, in_parallel, seed
 use checker::Verdict;
 use reports::RunReport;
 use reports::text::{counted, list};
-use scenarios_application::outside::STOPPED;
 use scenarios_file::{Step, Trigger};
 use scenarios_runner::bench::real_time;
 use scenarios_runner::run::NOT_REPEATABLE;
@@ -118,8 +117,9 @@ fn explanation(report: &RunReport, sentences: Vec<String>) -> String {
     let failure =
         reports::failure(report).or_else(|| Some(format!("{}.", report.reasons.first()?.trim_end_matches('.'))));
     let errors = report.account().worst(reports::account::Kind::Errors).map(|entry| entry.sentence.clone());
-    let lines = report.timeline.application.iter().filter(|line| line.starts_with(STOPPED) || *line == NOT_REPEATABLE);
-    failure.into_iter().chain(sentences).chain(errors).chain(lines.cloned()).collect::<Vec<_>>().join(" ")
+    let is_forced = report.timeline.guests.as_ref().is_some_and(|guests| guests.has_forced_switch);
+    let lines = report.timeline.caveats.iter().cloned().chain(is_forced.then(|| NOT_REPEATABLE.to_owned()));
+    failure.into_iter().chain(sentences).chain(errors).chain(lines).collect::<Vec<_>>().join(" ")
 }
 
 fn rate_sentence(steps: &[Step], with: Rate, without: Rate, are_seeds: bool) -> String {
@@ -200,27 +200,15 @@ impl Hunter {
 
     /// Removes faults while `check` still fails: first halves, at last single ones.
     fn shrink(self: &Arc<Self>, mut best: Attempt, check: &str) -> Attempt {
-        let mut size = best.spec.scenario.steps.len().div_ceil(2);
-        while size > 0 {
-            let mut from = 0;
-            while from < best.spec.scenario.steps.len() && best.spec.scenario.steps.len() > size {
-                let mut steps = best.spec.scenario.steps.clone();
-                steps.drain(from..steps.len().min(from + size));
-                match self.rate(best.spec.seed, &steps, check, NEEDED_TRIES, true).1 {
-                    Some(smaller) => best = smaller,
-                    None => from += size,
-                }
-            }
-            size = if size > 1 { size.div_ceil(2) } else { 0 };
-        }
+        let adopt = |best: &mut Attempt, steps: &[Step]| {
+            let (_, smaller) = self.rate(best.spec.seed, steps, check, NEEDED_TRIES, true);
+            smaller.map(|smaller| *best = smaller).is_some()
+        };
+        let steps = best.spec.scenario.steps.clone();
+        crate::delta::remove_items(&steps, &mut |fewer| adopt(&mut best, &fewer));
 
-        crate::delays::narrow(
-            best.spec.scenario.steps.clone(),
-            crate::delays::visited(&best.run.report),
-            &mut |steps| {
-                self.rate(best.spec.seed, steps, check, NEEDED_TRIES, true).1.map(|smaller| best = smaller).is_some()
-            },
-        );
+        let visited = crate::delays::visited(&best.run.report);
+        crate::delays::narrow(best.spec.scenario.steps.clone(), visited, &mut |steps| adopt(&mut best, steps));
         best
     }
 }

@@ -63,8 +63,7 @@ fn of_report(report: &RunReport) -> Outcome {
     let first = violations.min_by_key(|violation| violation.at_ns.unwrap_or(u64::MAX));
     let ending = match first {
         Some(first) => {
-            let cause = first.evidence.last().filter(|_| first.check == "no-panic").cloned();
-            let cause = cause.or_else(|| reports::first_group(report).map(str::to_owned));
+            let cause = reports::first_group(report).map(str::to_owned).or_else(|| first.facts.code_location.clone());
             let cause = cause.or_else(|| reports::documented_reason(report).map(|reason| reason.to_string()));
             Ending::Violation { check: first.check.clone(), cause }
         }

@@ -14,8 +14,6 @@ const TRIES: u64 = 3;
 /// The same for a candidate with fewer faults, while there are more than [`FEW_FAULTS`].
 const MOST_TRIES: u64 = 8;
 const FEW_FAULTS: usize = 5;
-/// The number of candidates that are built at once.
-const BATCH: usize = 16;
 /// The run is repeated without each of at most this many steps.
 const MAX_MEASURED_STEPS: usize = 100;
 
@@ -181,30 +179,20 @@ impl Search<'_> {
         while self.best.end == End::Finished && self.adopt(&candidates(&self.best.scenario), tries).is_some() {}
     }
 
-    /// Makes as many of the edits as possible: all at once, then halves, quarters and so on (delta debugging).
+    /// Makes as many of the edits as possible.
     fn reduce(&mut self, edits: impl Fn(&Scenario) -> Edits, tries: u64) {
         if self.best.end != End::Finished {
             return;
         }
         let edits = edits(&self.best.scenario);
-        // The last ones come first: a run stays the same up to the first step that is removed.
-        let mut open: Vec<usize> = (0..edits.count()).rev().collect();
-        let (mut made, mut size) = (Vec::new(), open.len());
-        while size > 0 {
-            let chunks: Vec<&[usize]> = open.chunks(size).collect();
-            let mut next = 0;
-            while next < chunks.len() && self.best.end == End::Finished {
-                let build = |index: usize| Some((index, edits.apply(&[&made[..], chunks[index]].concat())?));
-                let (indexes, batch): (Vec<_>, Vec<_>) = (next..chunks.len()).take(BATCH).filter_map(build).unzip();
-                next += BATCH;
-                if let Some(found) = self.adopt(&batch, tries) {
-                    made.extend_from_slice(chunks[indexes[found]]);
-                    next = indexes[found] + 1;
-                }
+        crate::delta::make_edits(edits.count(), &mut |candidates| {
+            if self.best.end != End::Finished {
+                return None;
             }
-            open.retain(|index| !made.contains(index));
-            size = if size == 1 { 0 } else { size.min(open.len()).div_ceil(2) };
-        }
+            let valid = candidates.iter().enumerate().filter_map(|(index, chosen)| Some((index, edits.apply(chosen)?)));
+            let (indexes, batch): (Vec<_>, Vec<_>) = valid.unzip();
+            Some(indexes[self.adopt(&batch, tries)?])
+        });
     }
 
     fn adopt(&mut self, candidates: &[Scenario], tries: u64) -> Option<usize> {

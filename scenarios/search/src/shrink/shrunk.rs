@@ -206,8 +206,12 @@ impl Shrunk {
 
     /// The command that runs the saved file.
     pub fn command(&self, file: &Path) -> String {
+        self.spec(file).command()
+    }
+
+    fn spec(&self, file: &Path) -> RunSpec {
         let spec = RunSpec::new(&file.to_string_lossy(), self.scenario.clone(), self.seed);
-        RunSpec { bug: self.bug, clients: self.clients.clone(), ..spec }.command()
+        RunSpec { bug: self.bug, clients: self.clients.clone(), ..spec }
     }
 
     /// The report for people.
@@ -224,7 +228,7 @@ impl Shrunk {
         lines.push(format!("Run again    {}", self.command(file)));
         let (failed, runs) = (self.count_seeds(&self.outcome.ending) as u64, self.seeds.len() as u64);
         lines.extend(
-            crate::fixes::line(&self.command(file), self.seed, failed, runs).map(|line| format!("Test a fix   {line}")),
+            crate::fixes::FixTest::of(&self.spec(file)).map(|test| format!("Test a fix   {}", test.line(failed, runs))),
         );
         lines.join("\n")
     }

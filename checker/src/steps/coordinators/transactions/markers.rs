@@ -63,7 +63,9 @@ impl<'a> Case<'a> {
     }
 
     fn fail(&self, out: &mut Findings, excuse: Option<Reason>, did: &str, wrong: String) {
-        out.broken_promise(self.check, self.source, &self.at_risk, excuse, evidence(self.source, self.key, did, wrong));
+        out.broken_promise(self.check, self.source, &self.at_risk, excuse, || {
+            evidence(self.source, self.key, did, wrong)
+        });
     }
 }
 

@@ -1,5 +1,6 @@
 //! The states of transactions, by transactional id.
 
+use crate::evidence::cite;
 use crate::findings::{Findings, Source};
 use crate::registry::{CheckInfo, PRODUCER_EPOCHS, TRANSACTION_MARKERS, TRANSACTION_STATE};
 use crate::verdict::about;
@@ -46,7 +47,11 @@ impl Producers {
         out.opportunity(PRODUCER_EPOCHS, 1);
         let owner = self.owners.entry(new.producer).or_insert_with(|| new.transactional_id.clone());
         if *owner != new.transactional_id {
-            let wrong = format!("producer id {} belongs to transactional id {owner}", new.producer);
+            let wrong = format!(
+                "producer id {} belongs to transactional id {owner}",
+                new.producer,
+                owner = cite::transactional_id(&owner)
+            );
             violation(source, out, PRODUCER_EPOCHS, new, wrong);
         }
     }
@@ -108,7 +113,14 @@ fn violation(
 ) {
     out.violation(check, source, || {
         let (node, at, id) = (source.name(), source.time(), &new.transactional_id);
-        vec![format!("{node} moved transactional id {id} to {} at {at}", describe(new)), wrong]
+        vec![
+            format!(
+                "{node} moved transactional id {id} to {} at {at}",
+                describe(new),
+                id = cite::transactional_id(&id)
+            ),
+            wrong,
+        ]
     });
 }
 
@@ -165,7 +177,7 @@ pub(crate) fn difference(
     };
     let describe = |fact: Option<&TransactionChanged>| match fact {
         Some(fact) => fact.to_string(),
-        None => format!("transactional id {id} does not exist"),
+        None => format!("transactional id {id} does not exist", id = cite::transactional_id(&id)),
     };
     (!is_same).then(|| [loaded, replayed].map(describe))
 }

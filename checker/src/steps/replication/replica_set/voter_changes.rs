@@ -2,6 +2,7 @@
 
 use super::ReplicaSet;
 use crate::evidence::calls::VoterCall;
+use crate::evidence::cite;
 use crate::evidence::conditions::VoterList;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
@@ -165,6 +166,7 @@ impl ReplicaSet {
         if !fits {
             out.find(LINEARIZABLE_VOTERS, ctx, None, Some(call.ended), || {
                 let (verb, voter) = (if call.is_addition { "add" } else { "remove" }, ctx.node_name(call.voter));
+                call.error.map(cite::error);
                 let (began, ended) = (seconds(call.began), seconds(call.ended));
                 let last = records.last().map_or(ctx.voters.clone(), |record| record.fact.ids());
                 vec![

@@ -4,6 +4,7 @@ use super::traces::{KeyTrace, SHOWN};
 use crate::outside::Judged;
 use crate::outside::{Activity, Seen};
 use crate::outside::{Feed, Guarantee};
+use checker::cite;
 use checker::{Acks, CheckResult, Context};
 use reports::account::{Entry, Kind};
 use reports::text::{counted, number};
@@ -104,7 +105,7 @@ impl Case<'_> {
         )
     }
 
-    fn evidence(&self, first: String, is_case: &dyn Fn(&KeyTrace<'_>) -> bool) -> Vec<String> {
+    fn evidence(&self, first: String, is_case: &dyn Fn(&KeyTrace<'_>) -> bool) -> checker::Proof {
         let cases = self.traces.iter().filter(|trace| is_case(trace)).take(SHOWN).map(|trace| {
             let line = trace.describe(&self.copies.records[trace.records[0]].0, self.ctx);
             match trace.records.len() {
@@ -112,7 +113,7 @@ impl Case<'_> {
                 many => format!("{line}; the input has it {many} times, and the output {}", trace.found.len()),
             }
         });
-        [first].into_iter().chain(cases).collect()
+        cite::proof(|| [first].into_iter().chain(cases).collect::<Vec<_>>())
     }
 
     fn complete(&self, is_due: &dyn Fn(usize) -> bool, hint: Option<&str>, out: &mut Judged) {
@@ -143,11 +144,11 @@ impl Case<'_> {
                 }
                 _ => format!("the application lost records: {what}"),
             };
-            let mut lines = self.evidence(first, &|trace| overdue(trace) > 0 && trace.lost.is_some() == lost.is_some());
+            let mut proof = self.evidence(first, &|trace| overdue(trace) > 0 && trace.lost.is_some() == lost.is_some());
             if count == records.len() && hint.is_none() && expired.is_none() {
-                lines.push(format!("a copy counts only if it has the key of its record in {input}"));
+                proof.evidence.push(format!("a copy counts only if it has the key of its record in {input}"));
             }
-            check.violate("Each key of the input is in the output.", lines, None);
+            check.violate("Each key of the input is in the output.", proof, None);
             // The account of the cluster has the others.
             let own = self.sum(&|trace| if trace.lost.is_none() { overdue(trace) } else { 0 }) as u64;
             let sentence = format!("There is no copy in {output} of {} of {input}.", counted(own, "record"));
@@ -199,7 +200,7 @@ impl Case<'_> {
             };
             check.violate(
                 "No aborted record of the input is in the output.",
-                vec![first, aborted.describe(Feed::ABORTED, self.ctx)],
+                cite::proof(|| vec![first, aborted.describe(Feed::ABORTED, self.ctx)]),
                 None,
             );
         } else if reads_uncommitted {

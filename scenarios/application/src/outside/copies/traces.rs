@@ -4,6 +4,7 @@ use crate::outside::Feed;
 use crate::outside::Seen;
 use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{ErrorCode, Offset, TopicIdPartition};
+use checker::cite;
 use checker::{Acks, Context, Isolation, Op, OpKind, Outcome, Send, ValueId};
 use reports::text::moment;
 use scenarios_runner::recorder::wire::key_id;
@@ -100,7 +101,7 @@ impl KeyTrace<'_> {
                 }
                 (Outcome::Ok, None, _) => "with acks=0".to_owned(),
                 (Outcome::Ok, ..) => "in a transaction without an acknowledged commit".to_owned(),
-                (_, _, Some(error)) => format!("answered with {error}"),
+                (_, _, Some(error)) => format!("answered with {}", cite::error_name(error)),
                 _ => "no response".to_owned(),
             };
             let client = ctx.sessions.get(&op.session).map_or("a client", String::as_str);
