@@ -72,6 +72,8 @@ pub struct CampaignReport {
     /// The selected scenarios that had no run.
     pub without_run: Vec<String>,
     pub reach: crate::reach::Reach,
+    /// Those of all runs, sorted.
+    pub assumptions: Vec<crate::Assumption>,
 }
 
 impl CampaignReport {
@@ -224,7 +226,7 @@ pub struct Guarantee {
     pub violated: u64,
 }
 
-/// A summary of at most 30 lines. The kinds of a gate and the accounts come in addition, and the inconclusive runs and the faults of the swarm.
+/// A summary of at most 30 lines. The kinds of a gate, the assumptions and the accounts come in addition, and the inconclusive runs and the faults of the swarm.
 #[must_use]
 pub fn text(report: &CampaignReport) -> String {
     let mut text = String::new();
@@ -262,6 +264,7 @@ pub fn text(report: &CampaignReport) -> String {
         }
         let _ = writeln!(text, "{note}");
     }
+    text += &crate::assumptions::text(&report.assumptions, Some("--format json"), 0);
     text += &accounts::text(report);
     text.extend((report.drawn > 0).then(|| swarm_text(report)));
     text.extend(report.kinds.iter().map(crate::kinds::KindReport::text));
@@ -333,7 +336,8 @@ pub fn github_summary(report: &CampaignReport) -> String {
         let line = format!("| {} |\n", row.iter().map(|one| cell(one)).collect::<Vec<_>>().join(" | "));
         text += &if index == 0 { format!("\n{line}{}|\n", "|---".repeat(row.len())) } else { line };
     }
-    for note in notes(report) {
+    let decisive = report.assumptions.iter().filter(|assumption| !assumption.is_minor).take(LINES);
+    for note in decisive.map(|assumption| format!("Assumed: {}", assumption.text)).chain(notes(report)) {
         let _ = writeln!(text, "\n{}", cell(&note));
     }
     for kind in &report.kinds {

@@ -61,7 +61,10 @@ pub(crate) fn page(title: &str, verdict: &str, parts: Option<Markup>, report: &C
             ("title", &title),
             ("reach", &crate::reach::section(&report.reach).unwrap_or_default()),
             ("result", &crate::campaign::result(report)),
-            ("remarks", &html! { (paragraphs("inconclusive", &report.gaps)) (paragraphs("note", &report.remarks)) }),
+            (
+                "remarks",
+                &html! { (paragraphs("inconclusive", &report.gaps)) (paragraphs("note", &report.remarks)) (crate::assumptions::section(&report.assumptions)) },
+            ),
             ("failures", &failures(report)),
             ("notes", &html! { @if notes.is_empty() { p { "None." } } (paragraphs("note", &notes)) }),
             ("guarantees", &html! { @for line in &guarantees { (line.row()) } }),

@@ -42,6 +42,7 @@ pub fn run_json(report: &RunReport) -> Value {
         })).collect::<Vec<_>>(),
         "groups": groups::groups_json(&timeline.clients.groups),
         "application": timeline.application,
+        "assumptions": timeline.assumptions,
         "bug": report.bug,
         "known": report.known,
         "reproduce": report.reproduce,

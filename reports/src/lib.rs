@@ -7,6 +7,7 @@ pub mod account;
 pub mod accounting;
 mod allowed;
 mod answer;
+mod assumptions;
 pub mod campaign;
 mod campaign_page;
 mod cause;
@@ -45,6 +46,7 @@ mod traffic;
 pub mod verify;
 
 pub use allowed::advice;
+pub use assumptions::{Assumption, AssumptionKind};
 pub use campaign::{AllowedRuns, CampaignReport, FailureReport, Guarantee, ScenarioRuns};
 pub use campaign_page::campaign_page;
 pub use cause::{

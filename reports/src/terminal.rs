@@ -73,6 +73,7 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             events(&mut text, timeline, if verbose { usize::MAX } else { SHORT_STORY });
         }
     }
+    text += &crate::assumptions::text(&timeline.assumptions, (!verbose).then_some("-v"), 2);
     for line in application {
         let _ = writeln!(text, "{}", wrapped(&printable_line(line), 2));
     }

@@ -51,7 +51,6 @@ pub struct Timeline {
     pub application: Vec<String>,
     /// Those of its sentences that a summary of a failure must not leave out.
     #[doc(hidden)]
-    #[serde(skip)]
     pub caveats: Vec<String>,
     /// The command, if it ran inside the simulated world.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -74,6 +73,8 @@ pub struct Timeline {
     /// Further lines of the story: the subject of a lesson.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<Remark>,
+    /// Sorted. Empty in the timelines of releases up to 0.3.0.
+    pub assumptions: Vec<crate::Assumption>,
     /// See [`crate::RunReport::account`].
     pub account: Option<crate::account::Account>,
 }
@@ -231,6 +232,13 @@ pub struct Lag {
 }
 
 impl Timeline {
+    #[doc(hidden)]
+    pub fn assume(&mut self, assumption: crate::Assumption) {
+        if let Err(index) = self.assumptions.binary_search(&assumption) {
+            self.assumptions.insert(index, assumption);
+        }
+    }
+
     pub(crate) fn min_isr_at(&self, partition: TopicIdPartition, at: Duration) -> u32 {
         let former = self.former_min_isr.iter().find(|(until, id, _)| *id == partition && at < *until);
         former.map_or(self.context.rules(partition).min_isr, |(.., minimum)| *minimum)

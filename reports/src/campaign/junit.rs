@@ -81,6 +81,7 @@ pub fn junit(report: &CampaignReport) -> String {
         let _ = writeln!(xml, "  <testsuite name=\"{name}\" tests=\"1\" failures=\"0\">{case}</testsuite>");
     }
     xml += &kinds(report);
+    xml += &assumptions(report);
     if !report.gaps.is_empty() {
         let failure = format!("<failure message=\"{}\"/>", escaped(&report.gaps.join(" ")));
         xml.push_str("  <testsuite name=\"campaign\" tests=\"1\" failures=\"1\">\n");
@@ -89,6 +90,21 @@ pub fn junit(report: &CampaignReport) -> String {
     }
     xml.push_str("</testsuites>\n");
     xml
+}
+
+/// A suite with a skipped case for each assumption that can change the answer. Its output lists them all.
+fn assumptions(report: &CampaignReport) -> String {
+    if report.assumptions.is_empty() {
+        return String::new();
+    }
+    let decisive = report.assumptions.iter().filter(|assumption| !assumption.is_minor);
+    let mut xml = format!("  <testsuite name=\"assumptions\" tests=\"{}\" failures=\"0\">\n", decisive.clone().count());
+    for text in decisive.map(|assumption| escaped(&assumption.text)) {
+        let _ = writeln!(xml, "    <testcase classname=\"assumptions\" name=\"{text}\"><skipped/></testcase>");
+    }
+
+    let all: Vec<&str> = report.assumptions.iter().map(|assumption| assumption.text.as_str()).collect();
+    xml + &format!("    <system-out>{}</system-out>\n  </testsuite>\n", escaped(&all.join("\n")))
 }
 
 /// A suite with the decisions of a gate. A kind that it tolerates is skipped.

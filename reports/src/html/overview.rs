@@ -44,6 +44,7 @@ pub(super) fn verdict(report: &RunReport) -> Markup {
             [only] => p.question { (only) },
             [first, rest @ ..] => details.question { summary { (first) " And " (counted(rest.len() as u64, "more note")) "." } ul { @for line in rest { li { (line) } } } },
         }
+        (crate::assumptions::section(&report.timeline.assumptions))
         @for allowance in allowed {
             p.notice.allowed {
                 strong { (allowance.summary()) }

@@ -143,6 +143,11 @@ impl NodeSoftware for ApacheNodes {
         report.timeline.application.extend(logs.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
         let remarks = logs.remarks(scenarios_runner::cluster::node_name);
         report.timeline.application.extend(remarks);
+        if self.kafka.agent.is_none() {
+            let text =
+                "Kafka ran without the Java agent, so its memory, its races and its deadlocks were not examined.";
+            report.timeline.assume(reports::AssumptionKind::NotSearched.decisive(text.to_owned()));
+        }
         report.timeline.kafka = Some(logs);
     }
 

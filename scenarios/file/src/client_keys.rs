@@ -4,14 +4,18 @@
 pub(super) const MEMBERS: &str = "group";
 pub(super) const TRANSACTIONAL: [&str; 3] = ["consume-transform-produce", "transfer", "list-append"];
 
+pub(super) const STRATEGY: &str = "partition.assignment.strategy";
+
 /// The key, the workloads, and their field. `acks` comes before what depends on it.
-pub(super) const KEYS: [(&str, &[&str], &str); 20] = [
+pub(super) const KEYS: [(&str, &[&str], &str); 24] = [
     ("acks", &["produce"], "acks"),
     ("enable.idempotence", &["produce"], "idempotence"),
     ("linger.ms", &["produce"], "linger"),
     ("max.in.flight.requests.per.connection", &["produce"], "max-in-flight"),
     ("request.timeout.ms", &["produce"], "request-timeout"),
     ("delivery.timeout.ms", &["produce"], "delivery-timeout"),
+    ("batch.size", &["produce"], "batch-bytes"),
+    ("metadata.max.age.ms", &["produce"], "metadata-max-age"),
     ("retries", &["produce"], "retries"),
     ("auto.offset.reset", &["consume"], "auto-offset-reset"),
     ("isolation.level", &["consume"], "isolation"),
@@ -20,10 +24,12 @@ pub(super) const KEYS: [(&str, &[&str], &str); 20] = [
     ("fetch.max.wait.ms", &["consume"], "fetch-max-wait"),
     ("max.partition.fetch.bytes", &["consume"], "max-partition-fetch-bytes"),
     ("max.poll.records", &["consume"], "max-poll-records"),
-    ("max.poll.interval.ms", &[MEMBERS], "max-poll-interval"),
-    ("session.timeout.ms", &[MEMBERS], "session-timeout"),
+    ("max.poll.interval.ms", &[MEMBERS, TRANSACTIONAL[0]], "max-poll-interval"),
+    ("session.timeout.ms", &[MEMBERS, TRANSACTIONAL[0]], "session-timeout"),
+    ("heartbeat.interval.ms", &[MEMBERS], "heartbeat-interval"),
     ("enable.auto.commit", &[MEMBERS], "commit"),
     ("group.protocol", &[MEMBERS, TRANSACTIONAL[0]], "protocol"),
+    (STRATEGY, &[MEMBERS], "assignor"),
     ("transaction.timeout.ms", &TRANSACTIONAL, "timeout"),
     ("share.record.lock.duration.ms", &["share-consume"], "lock"),
 ];
@@ -32,7 +38,6 @@ pub(super) const KEYS: [(&str, &[&str], &str); 20] = [
 pub(super) const UNSUPPORTED: &[&str] = &[
     "allow.auto.create.topics",
     "auto.commit.interval.ms",
-    "batch.size",
     "bootstrap.servers",
     "buffer.memory",
     "check.crcs",
@@ -44,17 +49,14 @@ pub(super) const UNSUPPORTED: &[&str] = &[
     "group.id",
     "group.instance.id",
     "group.remote.assignor",
-    "heartbeat.interval.ms",
     "interceptor.classes",
     "key.deserializer",
     "key.serializer",
     "max.block.ms",
     "max.request.size",
-    "metadata.max.age.ms",
     "metadata.max.idle.ms",
     "metadata.recovery.rebootstrap.trigger.ms",
     "metadata.recovery.strategy",
-    "partition.assignment.strategy",
     "partitioner.adaptive.partitioning.enable",
     "partitioner.availability.timeout.ms",
     "partitioner.class",

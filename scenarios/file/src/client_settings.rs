@@ -1,6 +1,6 @@
 //! Applies Kafka's keys for clients to the workloads.
 
-use super::client_keys::{KEYS, MEMBERS, TRANSACTIONAL};
+use super::client_keys::{KEYS, MEMBERS, STRATEGY, TRANSACTIONAL};
 use super::{ClientKind, Scenario, parse_for};
 use std::collections::BTreeMap;
 use toml::{Table, Value};
@@ -14,6 +14,33 @@ fn typed(key: &str, text: &str) -> Value {
         (_, Ok(is_on)) => is_on.into(),
         _ => text.into(),
     }
+}
+
+/// Takes the names of Java's client and of librdkafka. The first in a list wins. Returns a line if our clients lack that assignor.
+fn set_strategy(fields: &mut Table, list: &str) -> Result<Option<String>, String> {
+    if !matches!(fields["protocol"].as_str(), Some("classic" | "cooperative")) {
+        return Err(format!("--set: as in Kafka, {STRATEGY} needs group.protocol=classic"));
+    }
+    let names: Vec<&str> = list.split(',').filter_map(|name| name.trim().rsplit('.').next()).collect();
+    let is_cooperative = |name: &&str| matches!(*name, "CooperativeStickyAssignor" | "cooperative-sticky");
+    let is_round_robin = matches!(names[0], "RoundRobinAssignor" | "roundrobin");
+
+    // A single eager assignor in the list makes rebalances eager.
+    let (protocol, assignor) = match names[0] {
+        _ if names.iter().all(is_cooperative) => ("cooperative", None),
+        "RangeAssignor" | "range" => ("classic", Some("range")),
+        name if name == "StickyAssignor" || is_cooperative(&name) || is_round_robin => ("classic", Some("uniform")),
+        _ => {
+            return Err(format!(
+                "--set: unknown {STRATEGY}; expected range, roundrobin, cooperative-sticky, or a class of Kafka"
+            ));
+        }
+    };
+    fields.insert("protocol".to_owned(), protocol.into());
+    fields.remove("assignor");
+    fields.extend(assignor.map(|name| ("assignor".to_owned(), name.into())));
+    Ok(is_round_robin
+        .then(|| "our clients have no round robin, so they use the sticky assignor with eager rebalances".to_owned()))
 }
 
 /// Changes the workloads. Returns lines about the clients that a key does not reach.
@@ -37,7 +64,11 @@ pub(super) fn apply(values: &BTreeMap<String, String>, scenario: &mut Scenario) 
                 if *key == "acks" && fields["idempotence"].as_bool() == Some(fields["acks"].as_str() == Some("all")) {
                     fields.remove("idempotence");
                 }
-                fields.insert((*field).to_owned(), typed(key, text));
+                if *key == STRATEGY {
+                    lines.extend(set_strategy(fields, text)?);
+                } else {
+                    fields.insert((*field).to_owned(), typed(key, text));
+                }
                 is_used = true;
             } else if TRANSACTIONAL.contains(&word.as_str()) {
                 lines.push(format!("{key} does not apply to the clients of `{word}`"));
@@ -45,7 +76,9 @@ pub(super) fn apply(values: &BTreeMap<String, String>, scenario: &mut Scenario) 
         }
         lines.extend((!is_used).then(|| format!("{key} has no effect on clients: no workload has `{field}`")));
     }
-    scenario.workloads = read_again(&file.to_string())?.workloads;
+    let changed = read_again(&file.to_string())?;
+    scenario.workloads = changed.workloads;
+    scenario.omitted = changed.omitted;
     Ok(lines)
 }
 

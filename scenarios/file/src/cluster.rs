@@ -41,6 +41,9 @@ pub struct Cluster {
     #[serde(skip)]
     pub software: Software,
     #[serde(skip)]
+    #[doc(hidden)]
+    pub given: super::given::Given,
+    #[serde(skip)]
     pub required: RequiredFeatures,
 }
 
@@ -64,6 +67,7 @@ impl Default for Cluster {
             log_dirs: 1,
             config: Config::new(),
             software: Software::default(),
+            given: super::given::Given::default(),
             required: RequiredFeatures::default(),
         }
     }

@@ -27,9 +27,11 @@ mod client_settings;
 mod clients;
 mod cluster;
 mod config_value;
+mod described;
 mod diagnostics;
 mod document;
 mod event;
+mod given;
 mod internal_topics;
 mod kafka_configs;
 mod limits;
@@ -43,6 +45,7 @@ mod outside;
 mod overrides;
 mod partition_name;
 mod predicate;
+mod preset;
 mod properties;
 mod quantity;
 mod read;
@@ -60,6 +63,7 @@ mod supported;
 mod table;
 mod target;
 mod thread_delays;
+mod timers;
 mod units;
 mod words;
 mod workload;
@@ -73,10 +77,12 @@ pub use catalog::{CatalogEntry, Loaded, check, find, list_catalog, nearest_name,
 pub use clients::ClientKind;
 pub use cluster::{Cluster, Config, Omitted, Topic};
 pub use config_value::ConfigValue;
+pub use described::is_simulated;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 pub use document::{Field, Node};
 pub use event::DISK_POINTS;
 pub use event::{Event, EventKind};
+pub use given::Given;
 pub use kafka_configs::is_usable_setting;
 pub use kafka_configs::{ConfigKey, ConfigScope, config_keys};
 pub use limits::Limit;
@@ -90,6 +96,7 @@ pub use outside::{LONGEST_SKIP, MAX_INSTANCES, OUTSIDE_ACTIONS};
 pub use overrides::Overrides;
 pub use partition_name::PartitionName;
 pub use predicate::{Comparison, PartitionGauge, Predicate, Subject};
+pub use preset::{OmittedTimers, Preset};
 pub use properties::{check_client_security, read_properties};
 pub use quantity::{
     ByteRange, ByteRate, Bytes, DurationRange, Proportion, Rate, SignedDuration, SignedRange, SimDuration,
@@ -105,6 +112,7 @@ pub use supported::check_supported;
 pub use supported::{broken_rule, check_supported_for, config_warnings};
 pub use target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
 pub use thread_delays::{NodeDelays, ThreadDelays};
+pub use timers::Timer;
 pub use workload::*;
 
 #[cfg(test)]

@@ -6,25 +6,28 @@ use super::client_keys;
 use super::client_settings;
 use super::cluster::Config;
 use super::config_value::ConfigValue;
+use super::described::is_simulated;
+use super::given::Given;
 use super::kafka_configs::check_value;
 use super::kafka_configs::{self, Complaint, ConfigScope, SET_AUTOMATICALLY, config_keys};
 use super::scenario::Scenario;
 use super::size_keys::Size;
 use super::words;
 use broker_node::{KafkaKey, KeyState};
+use reports::Assumption;
+use reports::AssumptionKind::{Ignored, Setting};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub struct Overrides {
     nodes: Config,
-    /// The keys that a listing has with Kafka's default. As if they were not set, they only replace the scenario's own values.
-    defaults: Config,
     topics: Config,
     clients: BTreeMap<String, String>,
     sizes: Vec<Size>,
     /// All keys of the file that it gives a value of its own.
     file_keys: Vec<String>,
     has_file: bool,
+    assumptions: Vec<Assumption>,
 }
 
 impl Overrides {
@@ -68,11 +71,11 @@ impl Overrides {
     /// Adds the keys of an operator's file that have an effect and no value yet. Returns lines that name all keys by
     /// what happened to them. Values that are left out may be passwords, so they are neither printed nor stored.
     pub fn add_properties(&mut self, bytes: &[u8]) -> Result<Vec<String>, String> {
-        let found = super::operators::read(bytes)?;
+        let mut found = super::operators::read(bytes)?;
         let properties = found.merged(&|key| is_simulated(key) && !self.nodes.contains_key(key.name))?;
         let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
         check_is_for_nodes(&properties)?;
-        if !properties.keys().any(|name| known(name).is_some()) {
+        if !found.may_be_empty && !properties.keys().any(|name| known(name).is_some()) {
             return Err("the file has none of Kafka's broker keys".to_owned());
         }
         let is_open = |name: &&String| known(name).is_some_and(is_simulated) && !self.nodes.contains_key(*name);
@@ -91,22 +94,21 @@ impl Overrides {
         self.has_file = true;
         let mut by_outcome: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for (name, text) in &properties {
-            if let Some(key) = known(name).filter(|key| found.has_defaults && key.is_default(text)) {
-                self.defaults.extend(is_simulated(key).then(|| (name.clone(), typed(text))));
+            if found.has_defaults && known(name).is_some_and(|key| key.is_default(text)) {
                 continue;
             }
             self.file_keys.push(name.clone());
             let is_supported = check_value(ConfigScope::Broker, name, text).is_ok();
             let is_structural = SET_AUTOMATICALLY.contains(&name.as_str()) || name == "cluster.id";
             let outcome = match known(name).map(|key| key.state) {
-                _ if self.nodes.contains_key(name) => "replaced by --set",
+                _ if self.nodes.contains_key(name) => REPLACED,
                 _ if is_structural || name.starts_with("listener.name.") => "replaced by the simulated cluster",
                 _ if name.starts_with("config.providers") => UNSUPPORTED,
                 None if ["super.users", "allow.everyone.if.no.acl.found"].contains(&name.as_str()) => {
                     "left out, keys of security"
                 }
-                None if is_for_set(name) => "left out, keys of clients or topics, which --set takes",
-                None => "left out, unknown to Kafka 4",
+                None if is_for_set(name) => OF_OTHERS,
+                None => UNKNOWN,
                 _ if known(name).is_some_and(KafkaKey::is_for_security) => {
                     if is_supported {
                         "left out, no effect here"
@@ -120,7 +122,7 @@ impl Overrides {
                     key.and_then(|key| key.accepts(&value)).map_err(sentence)?;
                     if is_supported {
                         self.nodes.insert(name.clone(), value);
-                        "applied"
+                        APPLIED
                     } else {
                         UNSUPPORTED
                     }
@@ -129,13 +131,29 @@ impl Overrides {
                 Some(_) => "left out, no effect here",
             };
             let name = if known(name).is_some() { name } else { broker_node::shown_key(name, text) };
+            self.assumptions.extend(assumption(outcome, &words::shortened(name)));
             by_outcome.entry(outcome).or_default().push(words::shortened(name));
         }
+
+        // The stored scenario shows the value that matters most, and the swarm's settings are never empty.
+        self.nodes.entry("min.insync.replicas".to_owned()).or_insert(ConfigValue::Integer(1));
+        found.assumptions.sort();
+        found.assumptions.dedup();
+        found.notes.extend(found.assumptions.iter().map(|assumption| assumption.text.clone()));
+        self.assumptions.extend(found.assumptions);
         Ok(found
             .notes
             .into_iter()
             .chain(by_outcome.iter().map(|(outcome, keys)| format!("{outcome}: {}", keys.join(", "))))
             .collect())
+    }
+
+    /// Lets the verdict of a run name where it differs from the file.
+    pub fn describe(&self, given: &mut Given) {
+        given.described =
+            self.has_file.then(|| self.nodes.iter().map(|(key, value)| (key.clone(), value.to_string())).collect());
+        given.skips_rebalance_delay &= !self.nodes.contains_key(super::timers::REBALANCE_DELAY.key);
+        given.assumptions.clone_from(&self.assumptions);
     }
 
     pub fn file_keys(&self) -> &[String] {
@@ -166,27 +184,41 @@ impl Overrides {
         })
     }
 
+    /// Gives Kafka's single replica and partition to the topics that leave their size to the cluster, unless a step needs more.
+    fn use_default_sizes(&self, scenario: &mut Scenario) {
+        for key in
+            ["default.replication.factor", "num.partitions"].into_iter().filter(|key| !self.nodes.contains_key(*key))
+        {
+            let mut smaller = scenario.clone();
+            smaller.cluster.config.insert(key.to_owned(), ConfigValue::Integer(1));
+            for topic in &mut smaller.topics {
+                topic.take_defaults(&smaller.cluster);
+            }
+            if client_settings::read_again(&smaller.to_toml()).is_ok() {
+                scenario.topics = smaller.topics;
+            }
+        }
+    }
+
     /// Changes the scenario. Returns lines about its own values that still count, because they can change the answer.
     pub fn apply(&self, scenario: &mut Scenario) -> Vec<String> {
         let mut lines: Vec<String> = self.sizes.iter().filter_map(|size| size.apply(scenario)).collect();
-        for (name, value) in &mut scenario.cluster.config {
-            if let Some(default) = self.defaults.get(name) {
-                value.clone_from(default);
-            }
+        self.describe(&mut scenario.cluster.given);
+        if self.has_file {
+            scenario.adopt_cluster(&self.nodes);
+            self.use_default_sizes(scenario);
+        } else {
+            scenario.cluster.config.extend(self.nodes.clone());
         }
-        let is_given = |name: &str| self.nodes.contains_key(name) || self.defaults.contains_key(name);
-        let own = scenario.cluster.config.iter().filter(|(name, _)| !is_given(name));
-        let own: Vec<_> = own.map(|(name, value)| format!("{name}={value}")).collect();
-        if self.has_file && !own.is_empty() {
-            lines.push(format!("the scenario also sets {}; use --set for other values", own.join(", ")));
-        }
-        scenario.cluster.config.extend(self.nodes.clone());
+
+        // With a file, the verdict names these differences.
+        let is_given = |name: &str| !self.has_file && self.nodes.contains_key(name);
         let created = scenario.steps.iter_mut().filter_map(|step| match &mut step.action {
             super::Action::CreateTopic(topic) => Some(topic),
             _ => None,
         });
         let unused = scenario.topics.iter_mut().chain(created).flat_map(|topic| topic.take_defaults(&scenario.cluster));
-        lines.extend(unused.filter(|(key, _)| self.nodes.contains_key(*key)).map(|(_, line)| line));
+        lines.extend(unused.filter(|(key, _)| is_given(key)).map(|(_, line)| line));
         for topic in &mut scenario.topics {
             topic.config.extend(self.topics.clone());
             for key in config_keys(ConfigScope::Topic).filter(|key| !self.topics.contains_key(key.name)) {
@@ -206,12 +238,20 @@ impl Overrides {
     }
 }
 
-/// Whether the nodes of a simulated cluster take this key from a file.
-fn is_simulated(key: &KafkaKey) -> bool {
-    key.state == KeyState::Works
-        && !key.is_for_security()
-        && !SET_AUTOMATICALLY.contains(&key.name)
-        && key.name != "config.providers"
+/// What the verdict says about a key of the file that the nodes do not get.
+fn assumption(outcome: &str, name: &str) -> Option<Assumption> {
+    let simulated = KafkaKey::all().iter().filter(|key| is_simulated(key)).map(|key| key.name);
+    let unknown = format!("A broker of Kafka 4 ignores your {name}, and so does this run.");
+    Some(match outcome {
+        APPLIED | REPLACED => return None,
+        OF_OTHERS => Ignored.decisive(format!("{unknown} It is a key of clients or topics.")),
+        UNKNOWN => match simulated.into_iter().find(|key| strsim::damerau_levenshtein(key, name) <= 2) {
+            Some(meant) => Ignored.decisive(format!("{unknown} Did you mean {meant}?")),
+            None => Ignored.minor(unknown),
+        },
+        UNSUPPORTED => Setting.decisive(format!("Your {name} is {outcome}.")),
+        _ => Setting.minor(format!("Your {name} is {outcome}.")),
+    })
 }
 
 /// Whether `--set` takes this key for clients or topics.
@@ -223,15 +263,8 @@ fn is_for_set(name: &str) -> bool {
 /// Refuses the file of a client or a topic. Its own keys would be dropped, and those that brokers have too would go to the brokers.
 fn check_is_for_nodes(properties: &BTreeMap<String, String>) -> Result<(), String> {
     const OF_NODES: [&str; 5] = ["node.id", "broker.id", "process.roles", "listeners", "log.dirs"];
-    const OF_CLIENTS: [&str; 7] = [
-        "bootstrap.servers",
-        "client.id",
-        "group.id",
-        "transactional.id",
-        "batch.size",
-        "buffer.memory",
-        "max.block.ms",
-    ];
+    const OF_CLIENTS: [&str; 6] =
+        ["bootstrap.servers", "client.id", "group.id", "transactional.id", "buffer.memory", "max.block.ms"];
 
     // In the file of a real node, Kafka ignores such keys as well.
     if OF_NODES.iter().any(|key| properties.contains_key(*key)) {
@@ -256,6 +289,10 @@ fn check_is_for_nodes(properties: &BTreeMap<String, String>) -> Result<(), Strin
     ))
 }
 
+const APPLIED: &str = "applied";
+const REPLACED: &str = "replaced by --set";
+const OF_OTHERS: &str = "left out, keys of clients or topics, which --set takes";
+const UNKNOWN: &str = "left out, unknown to Kafka 4";
 const UNSUPPORTED: &str = "left out, not supported in a simulated cluster";
 
 fn sentence((message, help): Complaint) -> String {
@@ -273,14 +310,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_scenarios_own_values_are_replaced_or_named() {
+    fn the_scenarios_own_values_are_replaced() {
         let text = "name = 't'\ncluster.config.num.partitions = 4\n[[topic]]\nname = 'a'\n\
                     config = { flush.messages = 1, min.insync.replicas = 3 }";
         let (mut scenario, mut overrides) = (text.parse::<Scenario>().unwrap(), Overrides::default());
         overrides.set("min.insync.replicas = 1").unwrap();
         overrides.add_properties(b"min.insync.replicas=2\nlog.flush.interval.messages=9").unwrap();
-        let lines = overrides.apply(&mut scenario).join("\n");
-        assert!(lines.contains("also sets num.partitions=4") && lines.contains("its own flush.messages=1"), "{lines}");
+        overrides.apply(&mut scenario);
+        assert!(!scenario.cluster.config.contains_key("num.partitions"));
+        assert_eq!((scenario.topics[0].partitions, scenario.topics[0].replication_factor), (1, 1));
         for config in [&scenario.cluster.config, &scenario.topics[0].config] {
             assert_eq!(config["min.insync.replicas"], ConfigValue::Integer(1));
         }
@@ -294,8 +332,7 @@ mod tests {
             ("min.insync.replicas=0", "at least 1"),
             ("node.id=3", "automatically"),
             ("acks", "KEY=VALUE"),
-            ("heartbeat.interval.ms=1000", "client setting that is not supported"),
-            ("batch.size=1", "client setting that is not supported"),
+            ("buffer.memory=1", "client setting that is not supported"),
             ("controllers=10", "from 0 to 9"),
             ("authorizer.class.name=x", "not supported"),
         ] {

@@ -5,10 +5,11 @@ use super::cluster::{Cluster, Config, Topic};
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 use super::kafka_configs::ConfigScope;
 use super::predicate::Predicate;
+use super::preset::Preset;
 use super::quantity::SimDuration;
 use super::read_action::{read_nemesis, read_predicate, read_step};
 use super::read_values::{read_bytes, read_config, read_proportion, read_time, read_topic};
-use super::read_workload::read_workload;
+use super::read_workload::read_workloads;
 use super::references::References;
 use super::run::{Budget, Heal, Run};
 use super::scenario::DiskModel;
@@ -101,7 +102,8 @@ fn line_of(text: &str, span: Range<usize>) -> Range<usize> {
 }
 
 fn read_scenario(mut fields: Fields<'_>, clients: ClientKind) -> Scenario {
-    let references = References::of(clients);
+    let presets = [("short", Preset::Short), ("production", Preset::Production)];
+    let mut references = References::of(clients);
     let name = fields.need("name", "give it a name: `name = \"leader-crash\"`").and_then(|value| read_name(&value));
     let question = fields.or("question", String::new(), |value| value.text().map(str::to_string));
     let answer = fields.or("answer", String::new(), |value| value.text().map(str::to_string));
@@ -109,6 +111,7 @@ fn read_scenario(mut fields: Fields<'_>, clients: ClientKind) -> Scenario {
         let items = value.list("words")?;
         items.iter().map(read_name).collect()
     });
+    references.defaults = fields.or("defaults", Preset::Short, |value| value.choice(&presets));
     let cluster = fields.get("cluster").and_then(|value| read_cluster(&value)).unwrap_or_default();
     let topic_values = fields.get("topic").map(|value| value.tables()).unwrap_or_default();
     let mut topics = Vec::new();
@@ -128,7 +131,7 @@ fn read_scenario(mut fields: Fields<'_>, clients: ClientKind) -> Scenario {
     let disk = fields.get("disk").and_then(|value| read_disk(&value)).unwrap_or_default();
     let run = fields.get("run").and_then(|value| read_run(&value)).unwrap_or_default();
     let workload_values = fields.get("workload").map(|value| value.tables()).unwrap_or_default();
-    let workloads: Vec<_> = workload_values.iter().filter_map(|value| read_workload(value, &references)).collect();
+    let (workloads, omitted) = read_workloads(&workload_values, &references);
     let step_values = fields.get("step").map(|value| value.tables()).unwrap_or_default();
     let mut steps = step_values.iter().filter_map(|value| read_step(value, &run, &references)).collect::<Vec<_>>();
     let nemesis_values = fields.get("nemesis").map(|value| value.tables()).unwrap_or_default();
@@ -152,6 +155,8 @@ fn read_scenario(mut fields: Fields<'_>, clients: ClientKind) -> Scenario {
         question,
         answer,
         tags,
+        defaults: references.defaults,
+        omitted,
         cluster,
         topics,
         network,

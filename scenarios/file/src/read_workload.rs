@@ -4,6 +4,7 @@ mod fetching;
 mod transactional;
 
 use super::diagnostics::{Diagnostic, DiagnosticKind};
+use super::preset::OmittedTimers;
 use super::quantity::{ByteRange, SimDuration};
 use super::read_values::{read_bytes, read_time};
 use super::references::{Reference, References};
@@ -25,7 +26,28 @@ const WORKLOADS: [&str; 10] = [
     "share-consume",
 ];
 
-pub(super) fn read_workload<'a>(item: &Value<'a>, references: &References<'a>) -> Option<Workload> {
+pub(super) fn read_workloads<'a>(items: &[Value<'a>], references: &References<'a>) -> (Vec<Workload>, OmittedTimers) {
+    let mut workloads = Vec::new();
+    let mut omitted = Vec::new();
+    for item in items {
+        let Some(mut workload) = read_workload(item, references) else { continue };
+        let has = |field: &str| {
+            WORKLOADS
+                .iter()
+                .any(|word| item.raw().get(*word).is_some_and(|fields| fields.get_ref().get(field).is_some()))
+        };
+        for (timer, value) in workload.timers().into_iter().filter(|(timer, _)| !has(timer.field)) {
+            *value = timer.default(references.defaults);
+            omitted.push((workloads.len(), timer.field));
+        }
+        workloads.push(workload);
+    }
+
+    omitted.sort_unstable();
+    (workloads, OmittedTimers(omitted))
+}
+
+fn read_workload<'a>(item: &Value<'a>, references: &References<'a>) -> Option<Workload> {
     let mut fields = item.table("`[[workload]]`".to_string())?;
     let built: Vec<Value<'a>> = WORKLOADS.iter().filter_map(|word| fields.get(word)).collect();
     let workload = match built.as_slice() {
@@ -175,9 +197,9 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
             }
             Some(most)
         }),
-        request_timeout: fields.get("request-timeout").and_then(|value| read_time(&value, 100..=30_000)),
+        request_timeout: fields.get("request-timeout").and_then(|value| read_time(&value, 100..=300_000)),
         metadata_max_age: fields.get("metadata-max-age").and_then(|value| read_time(&value, 100..=300_000)),
-        delivery_timeout: fields.get("delivery-timeout").and_then(|value| read_time(&value, 100..=120_000)),
+        delivery_timeout: fields.get("delivery-timeout").and_then(|value| read_time(&value, 100..=i32::MAX as u64)),
         retries: fields.get("retries").and_then(|value| value.integer(i128::from(idempotence)..=i128::from(i32::MAX))),
         batch_bytes: fields.get("batch-bytes").and_then(|value| fetching::read_size(&value)),
         timestamp_age: fields.get("timestamp-age").and_then(|value| read_time(&value, 1..=60_000)),
@@ -188,6 +210,12 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
             "`delivery-timeout` must cover `linger` and `request-timeout`",
             format!("choose at least {least}"),
         );
+    }
+    if produce.delivery_timeout.is_none()
+        && least > SimDuration::from_secs(120)
+        && let Some(value) = fields.get("request-timeout")
+    {
+        value.contradicts("`request-timeout` and `linger` exceed 2m", "set a longer `delivery-timeout`");
     }
     fields.finish();
     Some(Produce { topic: topic?, ..produce })
@@ -216,7 +244,8 @@ fn read_membership<'a>(
 ) -> Option<GroupMembership> {
     let defaults = GroupMembership::of(&read_group(value, references)?);
     let protocol = fields.or("protocol", defaults.protocol, read_protocol);
-    let session_timeout = fields.or("session-timeout", defaults.session_timeout, Value::parse);
+    let session_timeout =
+        fields.or("session-timeout", super::timers::SESSION.default(references.defaults), Value::parse);
     Some(GroupMembership {
         members: fields.or("members", defaults.members, |value| value.integer(1..=1000)),
         protocol,
@@ -312,6 +341,7 @@ fn read_share<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Shar
         fetch_min_bytes: fields.get("fetch-min-bytes").and_then(|value| fetching::read_size(&value)),
         fetch_max_bytes: fields.get("fetch-max-bytes").and_then(|value| fetching::read_size(&value)),
         fetch_max_wait: fields.get("fetch-max-wait").and_then(|value| read_time(&value, 10..=1000)),
+        session_timeout: fields.or("session-timeout", defaults.session_timeout, Value::parse),
         lock: fields.or("lock", defaults.lock, |value| read_time(value, 1000..=60_000)),
         isolation: fields.or("isolation", defaults.isolation, read_isolation),
         auto_offset_reset: fields.or("auto-offset-reset", defaults.auto_offset_reset, |value| {

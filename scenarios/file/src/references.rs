@@ -40,6 +40,7 @@ pub(super) enum Reference {
 #[derive(Default)]
 pub(super) struct References<'a> {
     pub(super) clients: ClientKind,
+    pub(super) defaults: super::preset::Preset,
     noted: RefCell<Vec<(Value<'a>, Reference)>>,
     /// Includes topics that steps create.
     pub(super) topics: RefCell<Vec<Topic>>,

@@ -4,6 +4,7 @@ use super::action::{Action, NemesisRule, Step};
 use super::cluster::{Cluster, Topic};
 use super::marks::NamedMark;
 use super::predicate::Predicate;
+use super::preset::{OmittedTimers, Preset};
 use super::quantity::{ByteRate, Bytes, DurationRange, Proportion, SimDuration};
 use super::run::Run;
 use super::target::Target;
@@ -29,6 +30,12 @@ pub struct Scenario {
     /// `slow`.
     #[schemars(default)]
     pub tags: Vec<String>,
+    /// The values of the timers that this file omits.
+    #[schemars(default)]
+    pub defaults: Preset,
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub omitted: OmittedTimers,
     /// The nodes.
     #[schemars(default)]
     pub cluster: Cluster,
@@ -98,7 +105,7 @@ pub struct Network {
     pub bandwidth: Option<ByteRate>,
     /// The most bytes that can be in flight before the sender has to wait.
     pub send_buffer: Bytes,
-    /// TCP ends a connection whose data is not acknowledged for this long, from 1s to 20m. 20s by default, and about 15m, as on Linux, for a simulated command and Apache Kafka.
+    /// TCP ends a connection whose data is not acknowledged for this long, from 1s to 20m. 20s by default. It is about 15m, as on Linux, with production's defaults, for a simulated command and for Apache Kafka.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tcp_timeout: Option<SimDuration>,
 }

@@ -100,13 +100,13 @@ pub struct Produce {
     /// Unanswered requests per connection: `max.in.flight.requests.per.connection`. At most 5 with idempotence.
     #[schemars(default = "default_max_in_flight", range(min = 1, max = 100))]
     pub max_in_flight: u32,
-    /// `request.timeout.ms`, from 100ms to 30s. By default 30s, or what `delivery-timeout` leaves after `linger`.
+    /// `request.timeout.ms`, from 100ms to 5m. By default 30s, or what `delivery-timeout` leaves after `linger`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_timeout: Option<SimDuration>,
     /// `metadata.max.age.ms`, from 100ms to 5m: how often a producer looks for added partitions. By default, it does not use them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata_max_age: Option<SimDuration>,
-    /// `delivery.timeout.ms`, at most 2m, which is the default.
+    /// `delivery.timeout.ms`. By default 2m.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delivery_timeout: Option<SimDuration>,
     /// `retries`. By default, only `delivery-timeout` limits them. At least 1 with idempotence.

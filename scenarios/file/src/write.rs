@@ -19,15 +19,17 @@ impl Scenario {
         if !self.tags.is_empty() {
             push(&mut out, &format!("tags = {}", inline(&self.tags)));
         }
+        if self.defaults != super::preset::Preset::Short {
+            push(&mut out, &format!("defaults = {}", inline(&self.defaults)));
+        }
         write_cluster(&mut out, &self.cluster);
         for topic in &self.topics {
             table(&mut out, "[[topic]]", topic);
         }
         table(&mut out, "[network]", &self.network);
         table(&mut out, "[disk]", &self.disk);
-        for workload in &self.workloads {
-            push(&mut out, "\n[[workload]]");
-            push(&mut out, &braceless(&inline(workload)));
+        for (index, workload) in self.workloads.iter().enumerate() {
+            write_workload(&mut out, workload, &self.omitted_timers(index));
         }
         for step in &self.steps {
             write_step(&mut out, step);
@@ -71,6 +73,18 @@ fn write_cluster(out: &mut String, cluster: &super::Cluster) {
     for field in fields(&braceless(&inline(cluster))).into_iter().filter(|field| !is_omitted(field)) {
         push(out, field);
     }
+}
+
+/// Leaves out the omitted timers, because a written one counts as the user's choice.
+fn write_workload(out: &mut String, workload: &super::Workload, omitted: &[&super::Timer]) {
+    let line = braceless(&inline(workload));
+    let (word, table) = line.split_once(" = ").expect("a workload is one table");
+    let table = braceless(table);
+    let mut fields = fields(&table);
+    fields.retain(|field| omitted.iter().all(|timer| field.split(' ').next() != Some(timer.field)));
+
+    push(out, "\n[[workload]]");
+    push(out, &format!("{word} = {{ {} }}", fields.join(", ")));
 }
 
 /// The `key = value` pairs of an inline table without its braces.

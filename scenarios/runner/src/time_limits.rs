@@ -1,7 +1,7 @@
 //! How long the phases of a run may take, in simulated time.
 
 use checker::{Pace, Patience};
-use scenarios_file::{Action, ConfigValue, GroupProtocol, Scenario};
+use scenarios_file::{Action, ConfigValue, GroupProtocol, Produce, Scenario, Workload};
 use std::time::Duration;
 
 /// For the cluster to boot and create its topics.
@@ -10,6 +10,8 @@ pub(crate) const BOOT: Duration = Duration::from_secs(60);
 pub(crate) const STOPPING: Duration = Duration::from_secs(60);
 /// For clients to finish their requests after the last fault: `delivery.timeout.ms` and a margin.
 pub(crate) const CLIENTS: Duration = Duration::from_secs(150);
+/// The default of `request.timeout.ms`.
+const REQUEST: Duration = Duration::from_secs(30);
 /// How long the reader of a whole topic waits for more records. Open transactions may have to time out first.
 pub const LONGEST_READ: Duration = Duration::from_secs(120);
 /// From the end of the faults to the end of the final reads, however much progress there is.
@@ -29,6 +31,23 @@ pub(crate) fn without_cleanup(scenario: &Scenario) -> Duration {
     BOOT + scenario.run.duration.0 + AFTER_FAULTS
 }
 
+fn producers(scenario: &Scenario) -> impl Iterator<Item = &Produce> {
+    scenario
+        .workloads
+        .iter()
+        .filter_map(|workload| if let Workload::Produce(clients) = workload { Some(clients) } else { None })
+}
+
+/// [`CLIENTS`], or more for a longer `delivery-timeout`. A send that takes an hour without any fault counts as stuck.
+pub(crate) fn clients(scenario: &Scenario) -> Duration {
+    let timeouts = producers(scenario).filter_map(|clients| clients.delivery_timeout);
+    timeouts.map(|timeout| timeout.0.min(Duration::from_secs(3600)) + REQUEST).fold(CLIENTS, Duration::max)
+}
+
+pub(crate) fn longest_request(scenario: &Scenario) -> Duration {
+    producers(scenario).filter_map(|clients| Some(clients.request_timeout?.0)).fold(REQUEST, Duration::max)
+}
+
 /// For a group to become stable, to commit further offsets, or to lose all members. Zero without groups.
 pub(crate) fn groups(scenario: &Scenario) -> Duration {
     let limits = scenario.memberships().map(|(_, group)| {
@@ -41,11 +60,10 @@ pub(crate) fn groups(scenario: &Scenario) -> Duration {
 /// The longest session of a member; `None` without groups. With KIP-848, a setting of the brokers wins over the workload's.
 pub(crate) fn longest_session(scenario: &Scenario) -> Option<Duration> {
     let sessions = scenario.memberships().map(|(_, group)| {
-        let keywords = group
-            .protocol
-            .keyword()
-            .into_iter()
-            .chain((group.protocol == GroupProtocol::Streams).then_some("consumer"));
+        let keywords = group.protocol.keyword().into_iter().chain(
+            (group.protocol == GroupProtocol::Streams && scenario.defaults == scenarios_file::Preset::Short)
+                .then_some("consumer"),
+        );
         let mut given = keywords.map(|word| millis(scenario, &format!("group.{word}.session.timeout.ms"), 0));
         given.find(|ms| *ms > 0).map_or(group.session_timeout.0, Duration::from_millis)
     });

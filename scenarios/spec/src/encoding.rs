@@ -2,19 +2,20 @@
 
 /// As the text of its file, so that a change of that file does not affect a running campaign.
 pub(super) mod scenario {
-    use scenarios_file::{ClientKind, Scenario, Software, parse_for};
+    use scenarios_file::{ClientKind, Given, Scenario, Software, parse_for};
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
     pub(crate) fn serialize<S: Serializer>(scenario: &Scenario, to: S) -> Result<S::Ok, S::Error> {
-        (scenario.to_toml(), &scenario.cluster.software).serialize(to)
+        (scenario.to_toml(), &scenario.cluster.software, &scenario.cluster.given).serialize(to)
     }
 
     pub(crate) fn deserialize<'a, D: Deserializer<'a>>(from: D) -> Result<Scenario, D::Error> {
-        let (text, software) = <(String, Software)>::deserialize(from)?;
+        let (text, software, given) = <(String, Software, Given)>::deserialize(from)?;
         // It was checked for its own clients before. These may name any topic and group.
         let mut scenario = parse_for(ClientKind::Outside, "scenario", &text).map_err(Error::custom)?;
         scenario.cluster.software = software;
+        scenario.cluster.given = given;
         Ok(scenario)
     }
 }

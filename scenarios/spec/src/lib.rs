@@ -3,6 +3,7 @@
 mod command;
 mod encoding;
 pub mod folder;
+mod production;
 mod reference;
 mod software;
 
@@ -123,7 +124,11 @@ impl RunSpec {
     /// # Errors
     /// The machine has no port, file or thread for a run in real time.
     pub fn try_run(&self, options: &Options, ready: &dyn Fn(&Addresses)) -> Result<Finished, String> {
-        self.with_reference()?.as_ref().unwrap_or(self).run_as_it_is(options, ready)
+        let with_reference = self.with_reference()?;
+        let spec = with_reference.as_ref().unwrap_or(self);
+        let mut finished = spec.run_as_it_is(options, ready)?;
+        spec.confirm_limits(&mut finished.report, options)?;
+        Ok(finished)
     }
 
     fn run_as_it_is(&self, options: &Options, ready: &dyn Fn(&Addresses)) -> Result<Finished, String> {

@@ -18,14 +18,35 @@ final class Deadlocks {
     static void watch() {
         try {
             List<String> stacks;
+            boolean isReported = false;
             do {
                 Thread.sleep(INTERVAL_MILLIS);
+                if (!isReported && hasVirtualThreads()) {
+                    World.report("virtual-threads");
+                    isReported = true;
+                }
                 stacks = find();
             } while (stacks.isEmpty());
             World.report("deadlock", stacks.toArray());
         } catch (InterruptedException | LinkageError error) {
             World.report("skipped", "the search for deadlocks", error);
         }
+    }
+
+    /** Java lists only their carriers, which outlast their last virtual thread by 30 seconds. */
+    private static boolean hasVirtualThreads() {
+        ThreadGroup root = Thread.currentThread().getThreadGroup();
+        while (root.getParent() != null) {
+            root = root.getParent();
+        }
+
+        Thread[] threads = new Thread[2 * root.activeCount()];
+        for (int left = root.enumerate(threads); left > 0; left--) {
+            if (threads[left - 1].getClass().getName().equals("jdk.internal.misc.CarrierThread")) {
+                return true;
+            }
+        }
+        return false;
     }
 
     /** Returns a sentence for each thread, followed by its frames. */

@@ -28,6 +28,10 @@ pub fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], goal: &Go
         scenario.question = goal.question();
     }
     // The consumers of a test should not wait for others.
-    scenario.cluster.config.entry("group.initial.rebalance.delay.ms".to_owned()).or_insert_with(|| "0".into());
+    let delay = "group.initial.rebalance.delay.ms";
+    if scenario.defaults == scenarios_file::Preset::Short && !scenario.cluster.config.contains_key(delay) {
+        scenario.cluster.config.insert(delay.to_owned(), "0".into());
+        scenario.cluster.given.skips_rebalance_delay = true;
+    }
     scenario.disk.capacity.get_or_insert(Bytes(max_bytes.max(64 << 20)));
 }

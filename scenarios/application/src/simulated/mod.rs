@@ -54,6 +54,11 @@ pub fn run(
     let (mut report, checkpoints) = scenarios_runner::run::run_with(scenario, seed, options, software, outside.clone());
     let activity = std::mem::take(&mut *outside.activity());
 
+    if !has_agent && activity.notices.files.iter().any(|file| file.ends_with("libjvm.so")) {
+        let text = "A run without delays of threads has no Java agent, and so no search for deadlocks.";
+        report.timeline.assume(reports::AssumptionKind::NotSearched.minor(text.to_owned()));
+    }
+
     let mut guests = Guests::default();
     (guests.instances, guests.notices) =
         (own.instances, activity.notices.texts(activity.ending.as_ref().is_some_and(Ending::is_failure)));

@@ -69,6 +69,10 @@ impl Settings {
         Err(refuse("--config", &[why.to_owned()], INVALID_FILE))
     }
 
+    pub(super) fn describe(&self, scenario: &mut Scenario) {
+        self.overrides.describe(&mut scenario.cluster.given);
+    }
+
     /// Changes the scenario, and checks that it can run to its end, or up to `until`.
     ///
     /// # Errors
@@ -77,6 +81,7 @@ impl Settings {
         scenario.cluster.software = self.software.clone();
         if self.overrides.kept_by_swarm().is_some() && is_swarm(named) {
             // The draw has them already, exactly as in a campaign.
+            self.describe(scenario);
             return Ok(());
         }
 
@@ -91,6 +96,9 @@ impl Settings {
         let earlier = scenarios_file::config_warnings(scenario);
         let mut warnings = self.overrides.apply(scenario);
         warnings.extend(self.overrides.apply_to_clients(scenario).map_err(|why| refuse(named, &[why], USAGE))?);
+        let assumed =
+            warnings.iter().map(|line| reports::AssumptionKind::Setting.decisive(format!("With --set, {line}.")));
+        scenario.cluster.given.assumptions.extend(assumed);
         warnings.extend(scenarios_file::config_warnings(scenario).into_iter().filter(|line| !earlier.contains(line)));
         print("warning", named, &warnings);
         let mut shortened = scenario.clone();

@@ -1,20 +1,33 @@
 //! The `KAFKA_*` variables of the services in a Compose file.
 
+use super::images::{Image, Maker};
 use super::{Found, Properties, scalar, words};
-use broker_node::{KafkaKey, key_of_variable};
+use broker_node::KafkaKey;
+use reports::AssumptionKind::{Ignored, Setting};
 use serde_json::Value;
 
 /// Consoles, proxies and applications have `KAFKA_*` variables too, but not these.
 const OF_NODES: [&str; 6] =
     ["node.id", "broker.id", "process.roles", "listeners", "advertised.listeners", "advertised.host.name"];
 const IMAGES: [&str; 5] = ["kafka", "kafka-native", "cp-kafka", "cp-server", "confluent-local"];
+const DESCRIBE: &str = "To be sure, pass the output of `kafka-configs --describe --all --broker ID`.";
+
+struct Variable<'a> {
+    name: &'a str,
+    key: String,
+    value: String,
+    is_read: bool,
+}
 
 pub(super) fn read(documents: &[Value]) -> Result<Found, String> {
-    let mut found = Found::default();
+    let mut found = Found { may_be_empty: true, ..Found::default() };
     for (name, service) in documents.iter().filter_map(|one| one["services"].as_object()).flatten() {
-        let (name, properties) = (words::shortened(name), properties(&service["environment"]));
+        let name = words::shortened(name);
+        let image = Image::named(service["image"].as_str().unwrap_or_default());
+        let variables = variables(&service["environment"], &image);
+        let meant = variables.iter().map(|variable| (variable.key.clone(), variable.value.clone())).collect();
         let elsewhere = ["env_file", "extends"].into_iter().find(|key| !service[key].is_null());
-        if !is_node(service, &properties, elsewhere.is_some()) {
+        if !is_node(service, &meant, elsewhere.is_some() || image.maker != Maker::Unknown) {
             continue;
         }
 
@@ -25,8 +38,31 @@ pub(super) fn read(documents: &[Value]) -> Result<Found, String> {
         }
         let has = |key: &str, word| service[key].to_string().contains(word);
         if has("command", "--override") || has("volumes", "server.properties") || has("volumes", "/mnt/shared/config") {
-            found.notes.push(format!("left out, the settings in the command or the mounted file of service {name}"));
+            let text = format!("The settings in the command or the mounted file of service {name} were not read.");
+            found.assumptions.push(Setting.decisive(format!("{text} {DESCRIBE}")));
         }
+        if image.maker == Maker::Unknown {
+            let text = "An image is unknown, so all KAFKA_* variables count, with Kafka's defaults for the rest.";
+            found.assumptions.push(Setting.decisive(format!("{text} {DESCRIBE}")));
+        }
+
+        let mut properties = image.defaults(!variables.is_empty());
+        for Variable { name, key, value, is_read } in variables {
+            if is_read {
+                properties.insert(key, value);
+            } else if let Some(key) = KafkaKey::all().iter().find(|known| known.name == key) {
+                let prefix = if image.maker == Maker::Bitnami { "KAFKA_CFG_" } else { "KAFKA_" };
+                let text =
+                    format!("Your image ignores {name}, and so does this run. Its prefix for settings is {prefix}.");
+                found.assumptions.push(if crate::is_simulated(key) {
+                    Ignored.decisive(text)
+                } else {
+                    Ignored.minor(text)
+                });
+            }
+        }
+        let is_controller = properties.get("process.roles").is_some_and(|roles| roles.contains("controller"));
+        found.has_minimum_of_controllers |= is_controller && image.maker != Maker::Unknown && image.version >= (4, 1);
         found.nodes.push((name, properties));
     }
     if found.nodes.is_empty() {
@@ -38,7 +74,7 @@ pub(super) fn read(documents: &[Value]) -> Result<Found, String> {
     Ok(found)
 }
 
-fn is_node(service: &Value, properties: &Properties, has_more: bool) -> bool {
+fn is_node(service: &Value, properties: &Properties, needs_no_variables: bool) -> bool {
     // A job that creates topics uses the broker's image, and sets its required variables to this word.
     if properties.get("broker.id").is_some_and(|id| id == "ignored") {
         return false;
@@ -50,11 +86,11 @@ fn is_node(service: &Value, properties: &Properties, has_more: bool) -> bool {
     let has_settings = KafkaKey::all().iter().any(|key| !key.is_for_security() && properties.contains_key(key.name));
     let is_client = properties.contains_key("bootstrap.servers");
     OF_NODES.iter().any(|key| properties.contains_key(*key))
-        || runs_broker && !is_client && (has_settings || has_more && image.is_some())
+        || runs_broker && !is_client && (has_settings || needs_no_variables && image.is_some())
 }
 
 /// `environment` is a table, or a list of `NAME=VALUE`.
-fn properties(environment: &Value) -> Properties {
+fn variables<'a>(environment: &'a Value, image: &Image) -> Vec<Variable<'a>> {
     let of_table = environment.as_object().into_iter().flatten().map(|(name, value)| (name.as_str(), scalar(value)));
     let items = environment.as_array().into_iter().flatten().filter_map(Value::as_str);
     let of_list = items.map(|item| {
@@ -62,10 +98,13 @@ fn properties(environment: &Value) -> Properties {
     });
 
     let all = of_table.chain(of_list).filter_map(|(name, value)| {
-        let key = key_of_variable(name.strip_prefix("KAFKA_CFG_").or(name.strip_prefix("KAFKA_"))?)?;
+        let (key, is_read) = image.key_of(name)?;
         // Compose takes `$NAME`, and a variable without a value, from its own environment.
         let value = value.filter(|value| !value.replace("$$", "").contains('$'));
-        Some((key, value.unwrap_or_else(|| "${}".to_owned())))
+        Some(Variable { name, key, value: value.unwrap_or_else(|| "${}".to_owned()), is_read })
     });
-    all.collect()
+
+    // In Bitnami's image, an alias replaces the variable that it stands for.
+    let (first, last): (Vec<_>, Vec<_>) = all.partition(|variable| variable.name.starts_with("KAFKA_CFG_"));
+    first.into_iter().chain(last).collect()
 }

@@ -42,7 +42,7 @@ pub(super) fn logged(text: &str) -> Found {
         let id = ["node.id", "broker.id"].iter().find_map(|key| block.get(*key)?.parse::<u32>().ok());
         (format!("node {}", id.unwrap_or(0)), block)
     });
-    Found { nodes: BTreeMap::from_iter(nodes).into_iter().collect(), has_defaults: true, notes: Vec::new() }
+    Found { nodes: BTreeMap::from_iter(nodes).into_iter().collect(), has_defaults: true, ..Found::default() }
 }
 
 /// `None` also for a key without a value, and for a secret.
@@ -88,18 +88,19 @@ pub(super) fn described(text: &str) -> Result<Found, String> {
     sections.retain(|name, _| name.split(' ').any(|word| word == "broker"));
     let mut notes = Vec::from_iter(
         (sections.len() < count)
-            .then(|| "left out, what is not about brokers; --set takes the keys of topics".to_owned()),
+            .then(|| "What is not about brokers was not read; --set takes the keys of topics.".to_owned()),
     );
     if sections.is_empty() {
         let why = "this output of kafka-configs describes no broker; use --entity-type brokers, or --set for the keys of topics";
         sections.insert("", shared.clone().ok_or(why)?);
     }
     if !text.contains("All configs") {
-        notes.push("without --all, kafka-configs lists only what was changed at run time".to_owned());
+        notes.push("Without --all, kafka-configs lists only what was changed at run time. All other keys have Kafka's defaults here.".to_owned());
     }
 
+    let assumptions = notes.into_iter().map(|text| reports::AssumptionKind::Setting.decisive(text)).collect();
     let nodes = sections
         .into_iter()
         .map(|(name, own)| (name.to_owned(), shared.clone().into_iter().flatten().chain(own).collect()));
-    Ok(Found { nodes: nodes.collect(), has_defaults: text.contains("All configs"), notes })
+    Ok(Found { nodes: nodes.collect(), has_defaults: text.contains("All configs"), assumptions, ..Found::default() })
 }

@@ -1,7 +1,9 @@
 //! The files in which operators keep the settings of brokers. Any value can be a secret, so no message here has one.
 
 mod compose;
+mod images;
 mod listings;
+mod roles;
 mod strimzi;
 #[cfg(test)]
 mod tests;
@@ -9,7 +11,6 @@ mod yaml;
 
 use super::properties::other_format;
 use super::words;
-use broker_node::KafkaKey;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -24,7 +25,12 @@ pub(super) struct Found {
     nodes: Vec<(String, Properties)>,
     /// The file also lists the keys that nobody has set.
     pub(super) has_defaults: bool,
+    /// A cluster that began with Kafka 4.1 or later takes `min.insync.replicas` from its first controller (KIP-966).
+    has_minimum_of_controllers: bool,
+    /// A Compose file or a resource describes a cluster even without any key.
+    pub(super) may_be_empty: bool,
     pub(super) notes: Vec<String>,
+    pub(super) assumptions: Vec<reports::Assumption>,
 }
 
 /// Recognizes the format by the content.
@@ -55,41 +61,6 @@ fn decode(bytes: &[u8]) -> String {
         _ => return String::from_utf8_lossy(bytes).into_owned(),
     };
     String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
-}
-
-impl Found {
-    /// One value for each key, because all simulated nodes have the same settings.
-    ///
-    /// # Errors
-    /// The nodes differ in a key that `matters`.
-    pub(super) fn merged(&self, matters: &dyn Fn(&KafkaKey) -> bool) -> Result<Properties, String> {
-        let mut all: Properties = self.nodes.iter().flat_map(|(_, properties)| properties.clone()).collect();
-        let mut differences = Vec::new();
-        for key in KafkaKey::all().iter().filter(|key| matters(key)) {
-            // `None` stands for Kafka's default.
-            let values = self.nodes.iter().map(|(name, properties)| {
-                let is_controller = properties.get("process.roles").is_some_and(|roles| roles == "controller");
-                (name, is_controller, properties.get(key.name).filter(|value| !key.is_default(value)))
-            });
-            let Some((first, its_role, value)) = values.clone().find(|(.., value)| value.is_some()) else { continue };
-
-            // Most keys apply only to brokers, or only to controllers.
-            let mut others =
-                values.filter(|(_, role, other)| *other != value && (*role == its_role || other.is_some()));
-            differences.extend(others.next().map(|(other, ..)| {
-                format!("{} ({} and {})", key.name, words::shortened(first), words::shortened(other))
-            }));
-            all.extend(value.map(|value| (key.name.to_owned(), value.clone())));
-        }
-
-        if differences.is_empty() {
-            return Ok(all);
-        }
-        Err(format!(
-            "it has several different brokers, but all simulated ones share their settings; choose with --set: {}",
-            differences.join(", ")
-        ))
-    }
 }
 
 /// A value as in server.properties. `None` if it is null or a table.

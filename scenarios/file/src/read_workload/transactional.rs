@@ -18,6 +18,8 @@ pub(super) fn read_transform<'a>(value: &Value<'a>, references: &References<'a>)
         members: fields.or("members", defaults.members, |value| value.integer(1..=100)),
         protocol: fields.or("protocol", defaults.protocol, read_protocol),
         transactional_id: read_id(&mut fields, defaults.transactional_id),
+        session_timeout: fields.or("session-timeout", defaults.session_timeout, Value::parse),
+        max_poll_interval: fields.or("max-poll-interval", defaults.max_poll_interval, Value::parse),
         batch: fields.or("batch", defaults.batch, |value| value.integer(1..=1000)),
         timeout: fields.or("timeout", defaults.timeout, Value::parse),
         request_timeout: read_request_timeout(&mut fields, None),

@@ -45,6 +45,9 @@ pub struct ShareConsume {
     /// `share.record.lock.duration.ms`, from 1s to 60s. Shorter than Kafka's default of 30 s, so that locks end within a run.
     #[schemars(default = "lock")]
     pub lock: SimDuration,
+    /// `group.share.session.timeout.ms` of the brokers.
+    #[schemars(default = "session_timeout")]
+    pub session_timeout: SimDuration,
     /// `share.isolation.level`
     #[schemars(default = "isolation")]
     pub isolation: Isolation,
@@ -95,12 +98,18 @@ defaults! {
     max_records: u32 = 10;
     record_limit: bool = false;
     lock: SimDuration = SimDuration::from_secs(4);
+    session_timeout: SimDuration = super::default_session_timeout();
     isolation: Isolation = Isolation::default();
     auto_offset_reset: AutoOffsetReset = AutoOffsetReset::Earliest;
 }
 
 impl ShareConsume {
     pub(super) fn membership(&self) -> GroupMembership {
-        GroupMembership { members: self.members, protocol: GroupProtocol::Share, ..GroupMembership::of(&self.group) }
+        GroupMembership {
+            members: self.members,
+            protocol: GroupProtocol::Share,
+            session_timeout: self.session_timeout,
+            ..GroupMembership::of(&self.group)
+        }
     }
 }

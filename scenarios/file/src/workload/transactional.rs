@@ -23,6 +23,12 @@ pub struct Transform {
     /// How the group assigns its partitions.
     #[schemars(default)]
     pub protocol: GroupProtocol,
+    /// `session.timeout.ms`, as in `consume`.
+    #[schemars(default = "super::default_session_timeout")]
+    pub session_timeout: SimDuration,
+    /// `max.poll.interval.ms`.
+    #[schemars(default = "super::default_max_poll_interval")]
+    pub max_poll_interval: SimDuration,
     /// The `transactional.id` of the producers, without their numbers: `tx` stands for `tx-1`, `tx-2` and so on.
     #[schemars(default = "default_transactional_id")]
     pub transactional_id: String,
@@ -49,6 +55,8 @@ impl Transform {
         GroupMembership {
             members: self.members,
             protocol: self.protocol,
+            session_timeout: self.session_timeout,
+            max_poll_interval: self.max_poll_interval,
             commit: CommitMode::AfterProcessing,
             ..GroupMembership::of(&self.group)
         }
@@ -63,6 +71,8 @@ impl Transform {
             group: group.to_string(),
             members: 1,
             protocol: GroupProtocol::Classic,
+            session_timeout: super::default_session_timeout(),
+            max_poll_interval: super::default_max_poll_interval(),
             transactional_id: default_transactional_id(),
             batch: default_batch(),
             timeout: default_transaction_timeout(),

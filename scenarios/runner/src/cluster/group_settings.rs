@@ -1,13 +1,32 @@
 //! The brokers' settings that follow from the groups of a scenario. Those of the file take precedence.
 
-use scenarios_file::{GroupProtocol, Scenario};
+use scenarios_file::{GroupProtocol, Preset, Scenario};
 use std::collections::BTreeMap;
+
+/// Kafka's defaults.
+const DEFAULT_SESSION_MS: u128 = 45_000;
+const SHORTEST_LOCK_MS: u128 = 15_000;
 
 pub(super) fn add(scenario: &Scenario, properties: &mut BTreeMap<String, String>) {
     let shortest = |protocols: &[GroupProtocol]| {
         let groups = scenario.memberships().filter(|(_, group)| protocols.contains(&group.protocol));
         groups.map(|(_, group)| group.session_timeout.0.as_millis()).min()
     };
+    if scenario.defaults == Preset::Production {
+        for protocol in [GroupProtocol::Consumer, GroupProtocol::Streams, GroupProtocol::Share] {
+            if let Some((word, wanted)) = protocol.keyword().zip(shortest(&[protocol]))
+                && wanted != DEFAULT_SESSION_MS
+                && !properties.contains_key(&format!("group.{word}.session.timeout.ms"))
+            {
+                add_sessions(properties, word, wanted);
+            }
+        }
+        if scenario.share_groups().any(|group| group.lock.0.as_millis() < SHORTEST_LOCK_MS) {
+            allow_short_locks(properties);
+        }
+        return;
+    }
+
     let mut session = shortest(&[GroupProtocol::Consumer, GroupProtocol::Streams]);
     if let Some(wanted) = session {
         add_sessions(properties, "consumer", wanted);
@@ -17,8 +36,12 @@ pub(super) fn add(scenario: &Scenario, properties: &mut BTreeMap<String, String>
         session.into_iter().for_each(|session| add_sessions(properties, protocol, session));
     }
     if scenario.share_groups().next().is_some() {
-        properties.entry("group.share.min.record.lock.duration.ms".to_owned()).or_insert("1000".to_owned());
+        allow_short_locks(properties);
     }
+}
+
+fn allow_short_locks(properties: &mut BTreeMap<String, String>) {
+    properties.entry("group.share.min.record.lock.duration.ms".to_owned()).or_insert("1000".to_owned());
 }
 
 /// With the newer protocols, the brokers decide what classic members decide themselves.

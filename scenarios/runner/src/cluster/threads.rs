@@ -34,6 +34,8 @@ pub struct Threads {
     deadlocks: LeanMap<String, (Duration, Vec<String>)>,
     /// How often the agent has left something out, and the first case.
     skipped: Option<(u64, String)>,
+    /// The names of those hosts.
+    with_virtual_threads: LeanSet<String>,
     has_agent: bool,
 }
 
@@ -66,15 +68,21 @@ impl Threads {
         Some(self.faults.get(&record)?.sites.clone())
     }
 
-    pub(crate) fn remark(&self) -> Option<String> {
-        let (count, first) = self.skipped.as_ref()?;
-        Some(format!("The Java agent left out {} of its work, first {first}.", counted(*count, "part")))
+    pub(crate) fn assumptions(&self) -> Vec<reports::Assumption> {
+        let skipped = self.skipped.iter().map(|(count, first)| {
+            format!("The Java agent left out {} of its work, first {first}.", counted(*count, "part"))
+        });
+        let unseen = self.with_virtual_threads.iter().map(|host| {
+            format!("Deadlocks of the virtual threads of {host} were not judged, because Java does not report them.")
+        });
+        skipped.chain(unseen).map(|text| reports::AssumptionKind::NotSearched.decisive(text)).collect()
     }
 
     /// `None` in a run without the agent.
     pub(crate) fn check(&self) -> Option<CheckResult> {
         let mut check = CheckResult::new(NO_DEADLOCK.0);
         check.opportunity(1);
+        check.not_judge(checker::NO_EVIDENCE, self.with_virtual_threads.len() as u64);
         for (host, (at, stacks)) in &self.deadlocks {
             let head = format!("at {}, threads of {host} waited for each other's locks", moment(*at));
             let proof = cite::proof(|| {
@@ -144,6 +152,7 @@ impl AgentLink {
                 let stacks = parts.take(MAX_STACK_LINES).map(|line| format!("{line:.300}")).collect();
                 threads.deadlocks.entry(self.name.clone()).or_insert((now.since(crate::recorder::START), stacks));
             }
+            "virtual-threads" => _ = threads.with_virtual_threads.insert(self.name.clone()),
             "skipped" => {
                 threads.skipped.get_or_insert((0, format!("{:.200} ({:.200})", parts.next()?, parts.next()?))).0 += 1;
             }

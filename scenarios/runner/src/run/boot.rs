@@ -36,8 +36,14 @@ pub(super) fn world_config(scenario: &Scenario, behavior: &Behavior) -> sim::Con
         config.network.link.bytes_per_second = Some(bandwidth.bytes_per_second);
     }
     config.network.send_buffer = usize::try_from(scenario.network.send_buffer.0).unwrap_or(256 << 10);
+    config.network.give_up = scenario.tcp_timeout().0;
     if let Some(timeout) = scenario.network.tcp_timeout {
-        (config.network.give_up, config.network.guests_give_up) = (timeout.0, timeout.0);
+        config.network.guests_give_up = timeout.0;
+    }
+    if scenario.defaults == scenarios_file::Preset::Production {
+        // Kafka's `socket.connection.setup.timeout.ms`, and Linux's `tcp_keepalive_time`.
+        config.network.connect_timeout = Duration::from_secs(10);
+        config.network.keepalive = Some(Duration::from_secs(7200));
     }
     config.disk.sync_latency = range(scenario.disk.sync_latency);
     config.disk.orders_appends = scenario.disk.model == scenarios_file::DiskModel::Ordered;

@@ -98,7 +98,7 @@ impl Notes {
 
     /// The evidence of a run that ended at `at`, before its final checks.
     pub(super) fn cut_off(&self, scenario: &Scenario, at: SimTime, end: EndState, why: String) -> Evidence {
-        self.recorder.cut_off(at, time_limits::CLIENTS);
+        self.recorder.cut_off(at, time_limits::clients(scenario));
         self.evidence(scenario, end, BTreeSet::new()).lacking(Some(why))
     }
 }
@@ -124,7 +124,7 @@ impl Evidence {
 fn is_disturbed(scenario: &Scenario, faults: &[FaultLine], failure: &ClientFailure) -> bool {
     let (since, at) = (Duration::from_nanos(failure.since.0), Duration::from_nanos(failure.at.0));
     // By then, the requests and sessions from the time of a fault have ended.
-    let aftermath = time_limits::CLIENTS.max(time_limits::groups(scenario));
+    let aftermath = time_limits::clients(scenario).max(time_limits::groups(scenario));
     let expiration =
         Duration::from_millis(time_limits::millis(scenario, "transactional.id.expiration.ms", 604_800_000));
     faults.iter().any(|fault| fault.from <= at && fault.to.is_none_or(|to| at <= to + aftermath))

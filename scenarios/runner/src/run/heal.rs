@@ -133,7 +133,7 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
         if in_sync.is_none() && now + POLL > deadline {
             unrecovered = unrecovered.or(missing);
         }
-        let are_clients_late = now >= began + limit.max(time_limits::CLIENTS);
+        let are_clients_late = now >= began + limit.max(time_limits::clients(&setup.scenario));
         let is_over = match in_sync {
             Some(_) => are_clients_late || scene.shared.clients_done() >= clients,
             None => are_clients_late && now >= replicas.wait.deadline,

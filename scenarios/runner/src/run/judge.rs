@@ -67,7 +67,7 @@ pub(super) fn judge(
     let Judged { checks: of_application, mut gaps, lines, caveats, entries, marks } =
         clients.judge(&seen, cluster_failed);
     checks.extend(of_application);
-    let (of_threads, about_agent) = evidence.shared.threads(|threads| (threads.check(), threads.remark()));
+    let (of_threads, about_agent) = evidence.shared.threads(|threads| (threads.check(), threads.assumptions()));
     checks.extend(of_threads);
     if let Some(cut) = evidence.cut {
         cut.mark(&mut checks);
@@ -128,7 +128,7 @@ pub(super) fn judge(
         view.names.iter().filter_map(|(id, name)| Some((*id, crate::partition_rules::retention(scenario, name)?))),
     );
     let layout = Layout::of(&view, scenario.cluster.node_ids());
-    let of_nodes = tolerated.into_iter().chain(unseen).chain(without_upgrade(scenario)).chain(about_agent).collect();
+    let of_nodes = tolerated.into_iter().chain(unseen).chain(without_upgrade(scenario)).collect();
     report.timeline = Timeline {
         coordinated: view.coordinated(),
         node_errors: view.errors.into_values().collect(),
@@ -156,12 +156,16 @@ pub(super) fn judge(
         traffic,
         scenery: scenery(scenario),
         remarks: Vec::new(),
+        assumptions: Vec::new(),
         account: None,
     };
     report.signals = view.signals.finish(scenario, report);
     software.add_logs(report);
     let mut account = Account::new(&report.timeline, &facts, &harmed, entries);
     account.retain_cures(&|entry, cure| crate::cures::settings(cure, entry, scenario).is_some());
+    for assumption in super::assumptions::of(scenario, &account).into_iter().chain(about_agent) {
+        report.timeline.assume(assumption);
+    }
     report.timeline.account = Some(account);
 
     // Each of these explanations is more specific than the one before it.

@@ -5,6 +5,7 @@
 //! replicas are in sync; [`final_checks`] reads and compares everything once more. These phases run in a simulated world.
 //! [`outcome`] judges the evidence that they return.
 
+mod assumptions;
 mod boot;
 mod clients;
 mod evidence;

@@ -1,12 +1,9 @@
 //! How long the work of clients may take in a calm cluster.
 
-use crate::time_limits::{longest_session, open_transactions, pace, patience};
+use crate::time_limits::{longest_request, longest_session, open_transactions, pace, patience};
 use checker::ProgressLimits;
 use scenarios_file::{Action, Scenario};
 use std::time::Duration;
-
-/// The default of `request.timeout.ms`.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// # Errors
 /// Why a cluster of this scenario can stand still without a fault.
@@ -24,7 +21,7 @@ pub(super) fn limits(scenario: &Scenario) -> Result<ProgressLimits, &'static str
     }
 
     // A restarted broker waits for the end of its old session, and a request can time out once.
-    let request = patience.fencing + REQUEST_TIMEOUT;
+    let request = patience.fencing + longest_request(scenario);
     // A coordinator waits for a silent member, for each join and for the assignment.
     let polls = scenario.memberships().map(|(_, group)| group.max_poll_interval.0 * 2).max().unwrap_or_default();
     let rebalance = longest_session(scenario).unwrap_or_default() + polls + request;

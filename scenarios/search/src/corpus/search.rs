@@ -86,6 +86,7 @@ impl Search {
     fn variant(&self, mut scenario: Scenario, seed: u64) -> RunSpec {
         (scenario.name, scenario.run.seed) = (swarm::VARIANT.to_owned(), Some(seed));
         scenario.cluster.software = self.plan.scenarios[0].scenario.cluster.software.clone();
+        scenario.cluster.given = self.plan.scenarios[0].scenario.cluster.given.clone();
         let file = VariantFile::path(&self.out, &format!("{seed:016x}"));
         RunSpec { bug: self.plan.bug, ..RunSpec::new(&file.to_string_lossy(), scenario, seed) }
     }

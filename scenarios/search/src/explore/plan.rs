@@ -61,17 +61,19 @@ impl Named {
         // Its settings are those that each draw keeps.
         let mut bare = Named::swarm().on(&self.scenario.cluster.software).scenario;
         bare.cluster.config.clone_from(&self.scenario.cluster.config);
+        bare.cluster.given.clone_from(&self.scenario.cluster.given);
         bare.tags.clone_from(&self.scenario.tags);
         self.named == swarm::NAME && self.scenario == bare
     }
 
     #[doc(hidden)]
     pub fn spec(&self, seed: u64, bug: Option<Bug>) -> RunSpec {
-        let scenario = if self.is_swarm() {
+        let mut scenario = if self.is_swarm() {
             swarm::draw_for(&self.scenario.cluster.software, &self.scenario.cluster.config, seed)
         } else {
             self.scenario.clone()
         };
+        scenario.cluster.given.clone_from(&self.scenario.cluster.given);
         RunSpec { settings: self.flags.clone(), bug, ..RunSpec::new(&self.named, scenario, seed) }
     }
 }

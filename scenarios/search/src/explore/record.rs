@@ -59,6 +59,8 @@ pub struct Record {
     pub not_judged: BTreeMap<String, u64>,
     #[serde(default)]
     pub account: Totals,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) assumptions: Vec<reports::Assumption>,
     /// A thread of a guest was switched out by force.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_forced_switch: bool,
@@ -127,6 +129,7 @@ impl Record {
             self.kinds =
                 if report.violations.is_empty() { [(problem.check.clone(), false)].into() } else { kinds_of(report) };
         }
+        self.assumptions.clone_from(&report.timeline.assumptions);
         self.marks.clone_from(&report.marks);
         self.signals.clone_from(&report.signals);
         self.executed.extend(

@@ -25,6 +25,8 @@ const INCONCLUSIVE_PERCENT: u64 = 5;
 const OVER_BUDGET_PERCENT: u64 = 1;
 /// The most seeds of inconclusive runs that a summary lists.
 const LISTED_SEEDS: usize = 1000;
+/// The most assumptions that it lists.
+const LISTED_ASSUMPTIONS: usize = 1000;
 
 /// All failures of one signature.
 #[derive(Clone, Debug)]
@@ -135,6 +137,8 @@ pub struct Summary {
     pub executed: BTreeSet<usize>,
     #[doc(hidden)]
     pub reach: reports::reach::Reach,
+    /// Those of all runs.
+    pub assumptions: BTreeSet<reports::Assumption>,
 }
 
 impl Summary {
@@ -207,6 +211,10 @@ impl Summary {
             for (check, count) in findings {
                 add(allowed.findings.entry(case(check)).or_default(), count);
             }
+        }
+        self.assumptions.extend(record.assumptions.iter().cloned());
+        while self.assumptions.len() > LISTED_ASSUMPTIONS {
+            self.assumptions.pop_last();
         }
         self.not_judged.add(&record.not_judged);
         self.passed_with_findings += u64::from(record.is(Verdict::Pass) && !record.allowed.is_empty());
@@ -409,6 +417,7 @@ impl Summary {
             planned: None,
             without_run: Vec::new(),
             reach: self.reach.clone(),
+            assumptions: self.assumptions.iter().cloned().collect(),
         }
     }
 
@@ -477,6 +486,7 @@ impl Summary {
             "verdicts": self.verdicts,
             "failures": self.failures.values().map(group).collect::<Vec<_>>(),
             "kinds": self.tally.kinds(),
+            "assumptions": self.assumptions,
             "changed_methods": self.changes(plan).as_ref().map(Changes::json),
             "swarm": (self.drawn > 0).then(|| json!({
                 "runs": self.drawn,

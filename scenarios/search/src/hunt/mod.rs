@@ -11,6 +11,7 @@ use crate::corpus::{Choice, Guide};
 use crate::explore::{Failure, Record, Source, seed_of};
 use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
+use reports::AssumptionKind::NotSearched;
 use scenarios_application::outside::guests::Role;
 use scenarios_application::outside::{AFTER_FAILURE, Finished, MAX_TIME_LIMIT};
 use scenarios_file::{Action, ClientKind, NoArguments, Scenario, SimDuration, Step, Trigger};
@@ -151,6 +152,8 @@ pub struct Draws {
     system: services::System,
     /// Run 0 has started a JVM, and the agent is there.
     delays_threads: bool,
+    /// Run 0 has started a JVM, but the agent is not there.
+    unsearched: Option<reports::Assumption>,
     /// For each kind of failure, the run of this process with the fewest faults.
     failed: Mutex<LeanMap<String, Attempt>>,
 }
@@ -165,10 +168,27 @@ impl Draws {
             system.supervised.dedup();
         }
         let mut files = without_faults.report.timeline.guests.iter().flat_map(|guests| guests.inputs.files.keys());
-        let delays_threads = hunter.may_delay_threads
-            && files.any(|path| path.ends_with("/libjvm.so"))
-            && scenarios_agent::jar().is_ok();
-        Draws { hunter, system, delays_threads, requests: without_faults.requests.clone(), failed: Mutex::default() }
+        let has_java = files.any(|path| path.ends_with("/libjvm.so"));
+        let lack = match () {
+            () if !has_java => None,
+            () if !hunter.may_delay_threads => Some("--no-agent turns it off"),
+            () => scenarios_agent::jar().err().map(String::as_str),
+        };
+        let unsearched = lack.map(|why| {
+            NotSearched.decisive(format!(
+                "Races and deadlocks of Java threads were not searched. That needs the Java agent, but {why}."
+            ))
+        });
+
+        let requests = without_faults.requests.clone();
+        Draws {
+            hunter,
+            system,
+            delays_threads: has_java && lack.is_none(),
+            unsearched,
+            requests,
+            failed: Mutex::default(),
+        }
     }
 
     fn failed(&self) -> MutexGuard<'_, LeanMap<String, Attempt>> {
@@ -237,6 +257,11 @@ impl Source for Draws {
     fn complete(&self, record: &mut Record, spec: &RunSpec, run: Option<Finished>) {
         // Only the runs that are kept get the file that their command names.
         record.reproduce.clear();
+        record.assumptions.extend(self.unsearched.clone());
+        if self.hunter.guests() == 0 {
+            let text = "Races of threads and power losses of the application were not searched; --simulated does that.";
+            record.assumptions.push(NotSearched.minor(text.to_owned()));
+        }
         record.drawn_faults = Some(spec.scenario.steps.len());
         self.hunter.guide.iter().for_each(|guide| guide.ended(record, Some(&spec.scenario)));
 

@@ -1,35 +1,32 @@
-//! A team's own settings in a draw. Nothing that is drawn overrides them.
+//! A team's own cluster in a draw. Nothing that is drawn overrides its settings, or the defaults that it leaves to Kafka.
 
-use super::{cleanup, settings};
+use super::settings;
 use scenarios_file::{Action, Allowed, Config, ConfigScope, Scenario, config_keys};
 
-/// Whether two keys set the same thing: a topic's key and its defaults, or a time in two units.
-fn overlap(drawn: &str, kept: &str) -> bool {
-    let mut families =
-        config_keys(ConfigScope::Topic).filter(|key| key.broker_keys.split(',').any(|name| name == kept));
-    drawn == kept || families.any(|key| key.name == drawn || key.broker_keys.split(',').any(|name| name == drawn))
+/// Whether only topics have this key, so that a cluster has no value for it.
+fn is_only_of_topics(name: &str) -> bool {
+    config_keys(ConfigScope::Topic).any(|key| key.name == name && !key.broker_keys.contains('.'))
 }
 
+/// Without any `kept` setting, there is no such cluster.
 pub(super) fn apply(scenario: &mut Scenario, kept: &Config) {
-    // A draw allows no loss only because of the settings that it has chosen.
-    let decides_safety =
-        |key: &str| settings::DECIDE_SAFETY.iter().chain(cleanup::KEYS).any(|ending| key.ends_with(ending));
-    if kept.iter().any(|(key, value)| decides_safety(key) && scenario.cluster.config.get(key) != Some(value)) {
-        super::expect(scenario, Allowed::Counted);
+    if kept.is_empty() {
+        return;
     }
+    // A draw allows no loss only because of the settings that it has chosen.
+    super::expect(scenario, Allowed::Counted);
 
     let of_steps = scenario.steps.iter_mut().filter_map(|step| match &mut step.action {
         Action::AlterConfig(change) => Some(&mut change.config),
         Action::CreateTopic(topic) => Some(&mut topic.config),
         _ => None,
     });
-    for config in
-        scenario.topics.iter_mut().map(|topic| &mut topic.config).chain(of_steps).chain([&mut scenario.cluster.config])
-    {
-        config.retain(|drawn, _| !kept.keys().any(|key| overlap(drawn, key)));
+    for config in scenario.topics.iter_mut().map(|topic| &mut topic.config).chain(of_steps) {
+        config.retain(|drawn, _| is_only_of_topics(drawn));
     }
     scenario.steps.retain(|step| !matches!(&step.action, Action::AlterConfig(change) if change.config.is_empty()));
-    scenario.cluster.config.extend(kept.clone());
+    scenario.cluster.config.clear();
+    scenario.adopt_cluster(kept);
 }
 
 /// Whether a draw still has the settings, and can run with them.

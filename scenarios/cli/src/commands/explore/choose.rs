@@ -178,6 +178,7 @@ fn with_settings(
         let why = "the swarm draws its own clients, topics and sizes; remove --set and --max-memory, and give the settings of brokers to --config";
         let kept = settings.kept_by_swarm()?.filter(|_| args.max_memory.is_none()).ok_or_else(|| refuse(why, USAGE))?;
         (one.scenario.cluster.config, one.flags) = (kept.clone(), settings.flags.clone());
+        settings.describe(&mut one.scenario);
     }
     for one in scenarios.iter_mut().filter(|one| !one.is_swarm()) {
         settings.apply(&one.named, &mut one.scenario, None)?;

@@ -1,0 +1,88 @@
+//! How each image of Kafka turns variables into settings. The rules are those of the images' start scripts.
+
+use super::Properties;
+use broker_node::key_of_variable;
+
+/// Bitnami's image reads these also without `CFG_`.
+const ALIASES: &str = "advertised.listeners auto.create.topics.enable broker.id controller.quorum.voters \
+    default.replication.factor delete.topic.enable inter.broker.listener.name listener.security.protocol.map listeners \
+    log.dirs log.flush.interval.messages log.flush.interval.ms log.retention.bytes log.retention.hours log.segment.bytes \
+    message.max.bytes node.id num.io.threads num.network.threads num.partitions num.recovery.threads.per.data.dir \
+    offsets.topic.replication.factor process.roles socket.receive.buffer.bytes socket.request.max.bytes \
+    socket.send.buffer.bytes ssl.endpoint.identification.algorithm transaction.state.log.min.isr \
+    transaction.state.log.replication.factor";
+const RENAMED: [(&str, &str); 2] = [("segment.bytes", "log.segment.bytes"), ("max.message.bytes", "message.max.bytes")];
+
+/// Kafka's sample of server.properties sets these to 1.
+const SINGLE: [&str; 3] =
+    ["offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"];
+const SINGLE_SINCE_4: [&str; 2] =
+    ["share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr"];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Maker {
+    Apache,
+    Confluent,
+    ConfluentLocal,
+    Bitnami,
+    Unknown,
+}
+
+pub(super) struct Image {
+    pub(super) maker: Maker,
+    /// Of Kafka. A tag without a version counts as the newest.
+    pub(super) version: (u32, u32),
+}
+
+impl Image {
+    pub(super) fn named(reference: &str) -> Self {
+        let mut parts = reference.split('@').next().unwrap_or_default().rsplit('/');
+        let last = parts.next().unwrap_or_default();
+        let (name, tag) = last.split_once(':').unwrap_or((last, ""));
+        let maker = match (parts.next().unwrap_or_default(), name) {
+            ("apache", "kafka" | "kafka-native") => Maker::Apache,
+            ("confluentinc", "cp-kafka" | "cp-server" | "cp-enterprise-kafka") => Maker::Confluent,
+            ("confluentinc", "confluent-local") => Maker::ConfluentLocal,
+            ("bitnami" | "bitnamilegacy" | "bitnamisecure", "kafka") => Maker::Bitnami,
+            _ => Maker::Unknown,
+        };
+
+        // Confluent's 8.1 has Kafka 4.1.
+        let ahead = if matches!(maker, Maker::Confluent | Maker::ConfluentLocal) { 4 } else { 0 };
+        let mut numbers = tag.split(['.', '-']).map(|number| number.parse().unwrap_or(u32::MAX));
+        let major = numbers.next().unwrap_or(u32::MAX).saturating_sub(ahead);
+        Image { maker, version: (major, numbers.next().unwrap_or(u32::MAX)) }
+    }
+
+    /// The key that a variable is meant for, and whether the image reads it.
+    pub(super) fn key_of(&self, variable: &str) -> Option<(String, bool)> {
+        if let Some(rest) = variable.strip_prefix("KAFKA_CFG_") {
+            return Some((key_of_variable(rest)?, matches!(self.maker, Maker::Bitnami | Maker::Unknown)));
+        }
+        let key = key_of_variable(variable.strip_prefix("KAFKA_")?)?;
+        if self.maker != Maker::Bitnami {
+            return Some((key, true));
+        }
+
+        let key = RENAMED.iter().find(|(old, _)| *old == key).map_or(key, |(_, new)| (*new).to_owned());
+        let is_read = ALIASES.split(' ').any(|alias| alias == key);
+        Some((key, is_read))
+    }
+
+    /// Its settings that differ from Kafka's defaults. Apache's image drops them all if any variable is set.
+    pub(super) fn defaults(&self, has_variables: bool) -> Properties {
+        let is_sample = self.maker == Maker::Bitnami || self.maker == Maker::Apache && !has_variables;
+        let is_local = self.maker == Maker::ConfluentLocal;
+        let mut defaults = Vec::new();
+        if is_sample || is_local {
+            defaults.extend(SINGLE.map(|key| (key, "1")));
+        }
+        if is_sample && self.version.0 >= 4 {
+            defaults.extend(SINGLE_SINCE_4.map(|key| (key, "1")));
+        }
+        if is_local || self.maker == Maker::Bitnami && self.version.0 < 4 {
+            defaults.push(("group.initial.rebalance.delay.ms", "0"));
+        }
+        defaults.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+    }
+}
