@@ -1,8 +1,10 @@
 //! The results of many runs, for people and for CI.
 
 pub(crate) mod accounts;
+mod github;
 mod junit;
 
+pub use github::{github_annotations, github_summary};
 pub use junit::junit;
 
 use crate::account::Accounts;
@@ -307,64 +309,9 @@ pub(crate) fn result(report: &CampaignReport) -> String {
     format!("{runs}{verdicts}{allowed}{failures}")
 }
 
-/// The most annotations that one campaign adds to a pull request.
-const ANNOTATIONS: usize = 3;
-/// GitHub refuses larger summaries.
-const SUMMARY_BYTES: usize = 64_000;
-
-/// Workflow commands of GitHub Actions: one annotation for each of the first failures, and one for what the campaign lacks.
-#[must_use]
-pub fn github_annotations(report: &CampaignReport) -> String {
-    // Newlines and percent signs end or change a command.
-    let escaped = |text: &str| crate::printable(text, false).replace('%', "%25").replace('\n', "%0A");
-    let title = |text: &str| escaped(text).replace(':', "%3A").replace(',', "%2C");
-    let lines = report.failures.iter().take(ANNOTATIONS).map(|failure| {
-        let heading = title(&format!("{} / {}", failure.scenario, failure.check));
-        format!("::error title={heading}::{}%0A{}\n", escaped(&failure.what), escaped(&failure.reproduce))
-    });
-    let gaps =
-        (!report.gaps.is_empty()).then(|| format!("::error title=campaign::{}\n", escaped(&report.gaps.join(" "))));
-    lines.chain(gaps).collect()
-}
-
-/// The summary of a job in Markdown.
-#[must_use]
-pub fn github_summary(report: &CampaignReport) -> String {
-    let mut text = format!("### trial explore\n\n{}\n", result(report));
-    let cell = |text: &str| text.replace('|', "\\|").replace(['\n', '\r'], " ").replace('<', "&lt;");
-    for (index, row) in accounts::table(report).iter().enumerate() {
-        let line = format!("| {} |\n", row.iter().map(|one| cell(one)).collect::<Vec<_>>().join(" | "));
-        text += &if index == 0 { format!("\n{line}{}|\n", "|---".repeat(row.len())) } else { line };
-    }
-    let decisive = report.assumptions.iter().filter(|assumption| !assumption.is_minor).take(LINES);
-    for note in decisive.map(|assumption| format!("Assumed: {}", assumption.text)).chain(notes(report)) {
-        let _ = writeln!(text, "\n{}", cell(&note));
-    }
-    for kind in &report.kinds {
-        if text.len() < SUMMARY_BYTES / 2 {
-            let _ = writeln!(text, "\n- {}. {}", cell(&kind.heading()), cell(&kind.evidence()));
-        }
-    }
-    if !report.failures.is_empty() {
-        text.push_str("\n| scenario | first violation | runs | what broke | run it again |\n|---|---|---|---|---|\n");
-    }
-    for (at, failure) in report.failures.iter().enumerate() {
-        let FailureReport { scenario, check, count, what, reproduce, .. } = failure;
-        let (scenario, check, what) = (cell(scenario), cell(check), cell(what));
-        let row = format!("| {scenario} | {check} | {count} | {what} | `{}` |\n", cell(reproduce));
-        if text.len() + row.len() > SUMMARY_BYTES {
-            let left = counted((report.failures.len() - at) as u64, "more failure");
-            let _ = writeln!(text, "\n{left} left out: the summary would be too long.");
-            break;
-        }
-        text.push_str(&row);
-    }
-    report.gaps.iter().chain(&report.remarks).for_each(|remark| text.push_str(&format!("\n{remark}\n")));
-    text
-}
-
 #[cfg(test)]
 mod tests {
+    use super::github::SUMMARY_BYTES;
     use super::*;
 
     fn failure(number: usize, count: u64) -> FailureReport {

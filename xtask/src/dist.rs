@@ -1,5 +1,6 @@
 //! `cargo xtask dist`: an archive with the binaries and everything that belongs to them.
 
+mod agent;
 mod container;
 mod wheel;
 
@@ -10,6 +11,9 @@ use clap::Args;
 use std::env::consts::{ARCH, OS};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+/// What the wheel installs beside `bin`. scenarios/pyproject.toml names its parent.
+const SHARED: &str = "target/wheel-data/data";
 
 #[derive(Args, Debug)]
 pub(crate) struct DistArgs {
@@ -64,6 +68,7 @@ pub(crate) fn dist(root: &Path, args: &DistArgs) -> Result<()> {
         output_of(args.start(Path::new("--version"))).context("install qemu-user")?;
     }
 
+    stage("agent", || agent::install(root, &root.join(SHARED)))?;
     match wheel::Tools::install(root) {
         Ok(tools) => stage("wheel", || tools.build(root, args))?,
         Err(error) if args.arch != ARCH => return Err(error),
@@ -104,8 +109,9 @@ fn archive(root: &Path, args: &DistArgs) -> Result<()> {
             std::fs::write(folder.join(format!("completions/{binary}.{shell}")), print(&["completions", shell])?)?;
         }
     }
-    copy_scenarios(&root.join("scenarios/catalog"), &folder.join("catalog"))?;
+    copy_folder(&root.join("scenarios/catalog"), &folder.join("catalog"))?;
     std::fs::copy(root.join("LICENSE"), folder.join("LICENSE"))?;
+    copy_folder(&root.join(SHARED), &folder)?;
     container::write(&folder, OS)?;
 
     let archive = target.join("dist").join(format!("{name}.tar.gz"));
@@ -119,13 +125,13 @@ fn archive(root: &Path, args: &DistArgs) -> Result<()> {
     Ok(())
 }
 
-fn copy_scenarios(from: &Path, to: &Path) -> Result<()> {
+fn copy_folder(from: &Path, to: &Path) -> Result<()> {
     std::fs::create_dir_all(to)?;
     for entry in std::fs::read_dir(from).with_context(|| from.display().to_string())? {
         let entry = entry?;
         let (path, copy) = (entry.path(), to.join(entry.file_name()));
         if path.is_dir() {
-            copy_scenarios(&path, &copy)?;
+            copy_folder(&path, &copy)?;
         } else {
             std::fs::copy(&path, &copy)?;
         }

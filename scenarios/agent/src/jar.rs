@@ -5,7 +5,6 @@ use crate::java::{Java, in_path};
 use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -39,23 +38,25 @@ fn build(folder: &Path) -> Result<(), Box<dyn Error>> {
     fs::create_dir(work.path().join("src"))?;
     SOURCES.iter().try_for_each(|(name, text)| fs::write(work.path().join(name), text))?;
 
-    let mut command = Command::new(maven);
-    let output =
-        command.args(["-B", "-q", "--strict-checksums", "package"]).current_dir(&work).stdin(Stdio::null()).output()?;
-    if !output.status.success() {
-        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        let errors: Vec<&str> =
-            printed.lines().filter_map(|line| Some(line.split_once("[ERROR] ")?.1)).take(2).collect();
-        return Err(
-            format!("Maven could not build it, which needs a JDK and a repository: {:.400}", errors.join(" ")).into()
-        );
-    }
+    crate::maven::run(&maven, work.path(), &["package"])
+        .map_err(|failure| format!("Maven could not build it, which needs a JDK and a repository: {}", failure.text))?;
 
     fs::rename(work.path().join("target").join(JAR), folder.join(JAR))?;
     Ok(fs::write(folder.join(CHECKSUM), checksum(&folder.join(JAR))?)?)
 }
 
+/// The archive and the wheel have it beside their `bin`.
+fn shipped() -> Option<PathBuf> {
+    let program = std::env::current_exe().ok()?.canonicalize().ok()?;
+    let jar = program.ancestors().nth(2)?.join(concat!("share/kafka-trial/", env!("CARGO_PKG_VERSION"))).join(JAR);
+    jar.is_file().then_some(jar)
+}
+
 fn find() -> Result<PathBuf, Box<dyn Error>> {
+    if let Some(jar) = shipped() {
+        return Ok(jar);
+    }
+
     // Another compiler gives other bytes, and so other runs.
     let key = xxh3_64(format!("{SOURCES:?}{}", Java::find()?.version).as_bytes());
     let folder = cache()?.join(format!("agent-{key:016x}"));
@@ -71,7 +72,7 @@ fn find() -> Result<PathBuf, Box<dyn Error>> {
     Ok(jar)
 }
 
-/// The agent in the cache.
+/// The installed agent, or that in the cache.
 ///
 /// # Errors
 /// Why it cannot be built. The first call also prints that.

@@ -7,6 +7,7 @@ extern crate scenarios_program;
 mod cache;
 mod jar;
 mod java;
+pub mod maven;
 
 pub use cache::cache;
 pub use jar::jar;

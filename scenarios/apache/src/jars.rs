@@ -1,16 +1,30 @@
 //! The jars of a version, of a distribution or of a checkout.
 
 use super::classes::{Classes, entries, name_of};
-use scenarios_agent::{cache, in_path};
-use std::io::{self, BufRead, BufReader, IsTerminal};
+use scenarios_agent::{cache, in_path, maven};
+use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 /// `VERSION` is replaced.
 const POM: &str = include_str!("pom.xml");
 const MAX_JARS: usize = 1000;
 /// Linux's limit for one argument.
 const MAX_CLASS_PATH: usize = 128 << 10;
+
+/// Why a version of Kafka cannot be used.
+#[derive(Debug)]
+pub struct Unavailable {
+    /// A sentence with the cause and the remedy.
+    pub why: String,
+    /// Another try can succeed.
+    pub may_pass: bool,
+}
+
+impl From<String> for Unavailable {
+    fn from(why: String) -> Self {
+        Unavailable { why, may_pass: false }
+    }
+}
 
 pub(super) struct Jars {
     pub(super) version: String,
@@ -40,43 +54,32 @@ fn jars_of(root: &Path) -> Vec<PathBuf> {
 }
 
 /// Lets Maven copy the jars into a new folder, which gets its name only when it is complete.
-fn fetch(version: &str, folder: &Path, goal: [&str; 2], check: fn(&Path) -> Result<(), String>) -> Result<(), String> {
+fn fetch(
+    version: &str,
+    folder: &Path,
+    goal: [&str; 2],
+    check: fn(&Path) -> Result<(), String>,
+) -> Result<(), Unavailable> {
     let by_hand = "or unpack a distribution and give its folder to --kafka";
     let maven = in_path("mvn")
         .ok_or_else(|| format!("fetching Apache Kafka {version} needs Maven; install `mvn`, {by_hand}"))?;
     eprintln!("fetching Apache Kafka {version} into {}", folder.display());
-    let failed = |error: io::Error| format!("cannot fetch Apache Kafka {version}: {error}");
+    let explain = |failure: maven::Failure| Unavailable {
+        may_pass: failure.cause.may_pass(),
+        why: match failure.cause {
+            maven::Cause::UnknownKafka => {
+                format!("Maven has no Apache Kafka {version}; name a released version such as 4.3.1, {by_hand}")
+            }
+            _ => format!("cannot fetch Apache Kafka {version}: {}", failure.text),
+        },
+    };
+    let failed = |error: io::Error| explain(error.into());
+
     let work = tempfile::tempdir_in(cache()?).map_err(failed)?;
     std::fs::write(work.path().join("pom.xml"), POM.replace("VERSION", version)).map_err(failed)?;
-    let mut command = Command::new(maven);
-    command.args(["-B", "-U", "--strict-checksums", "-DoutputDirectory=libs"]).args(goal);
-    let (output, writer) = io::pipe().map_err(failed)?;
-    command.current_dir(&work).stdin(Stdio::null()).stdout(writer.try_clone().map_err(failed)?).stderr(writer);
-    let (mut child, mut count, mut error) = (command.spawn().map_err(failed)?, 0, None);
-    drop(command);
-    for line in BufReader::new(output).split(b'\n').map_while(Result::ok) {
-        let line = String::from_utf8_lossy(&line);
-        error = error.or(line.split_once("[ERROR] ").map(|(_, text)| text.chars().take(400).collect::<String>()));
-        count += u64::from(line.contains("Downloaded from"));
-        if line.contains("Downloaded from") && (io::stderr().is_terminal() || count % 50 == 0) {
-            eprint!("{count} files downloaded{}", if io::stderr().is_terminal() { '\r' } else { '\n' });
-        }
-    }
-    let is_unknown =
-        |error: &str| error.contains("Could not find artifact org.apache.kafka") || error.contains("was not found");
-    match (child.wait().map_err(failed)?.success(), error.unwrap_or_default()) {
-        (true, _) => check(work.path())?,
-        (_, error) if is_unknown(&error) => {
-            return Err(format!(
-                "Maven has no Apache Kafka {version}; name a released version such as 4.3.1, {by_hand}"
-            ));
-        }
-        (_, error) => {
-            return Err(format!(
-                "Maven could not fetch Apache Kafka {version}; try again, {by_hand}. It says: {error}"
-            ));
-        }
-    }
+    maven::run(&maven, work.path(), &["-DoutputDirectory=libs", goal[0], goal[1]]).map_err(explain)?;
+    check(work.path())?;
+
     // Another process may have been faster.
     std::fs::rename(work.path(), folder).or_else(|error| if folder.is_dir() { Ok(()) } else { Err(failed(error)) })
 }
@@ -94,8 +97,13 @@ impl super::Apache {
         Ok(cache()?.join(format!("{}-plug-in", self.version)))
     }
 
+    /// Fetches what a scenario with tiered storage needs.
+    pub fn fetch_plug_ins(&self) -> Result<(), Unavailable> {
+        self.versions().try_for_each(|kafka| kafka.fetch_plug_in())
+    }
+
     /// Does nothing if the given folder or the cache has it.
-    pub(crate) fn fetch_plug_in(&self) -> Result<(), String> {
+    pub(crate) fn fetch_plug_in(&self) -> Result<(), Unavailable> {
         if self.plug_in_path()?.exists() {
             return Ok(());
         }
@@ -106,12 +114,12 @@ impl super::Apache {
 
 impl Jars {
     /// A folder wins over a version of the same name.
-    pub(super) fn find(given: &str, patches: &Classes) -> Result<Self, String> {
+    pub(super) fn find(given: &str, patches: &Classes) -> Result<Self, Unavailable> {
         if Path::new(given).is_dir() {
-            return Self::read(Path::new(given), patches);
+            return Ok(Self::read(Path::new(given), patches)?);
         }
         if !is_version(given) {
-            return Err(format!("`{given}` is neither a version such as 4.3.1 nor a folder"));
+            return Err(format!("`{given}` is neither a version such as 4.3.1 nor a folder").into());
         }
         super::check_age(given)?;
         let folder = cache()?.join(given);
@@ -120,7 +128,8 @@ impl Jars {
                 Jars::read(work, &Classes::default()).map(drop)
             })?;
         }
-        Self::read(&folder, patches).map_err(|why| format!("{why}; remove {} to fetch it again", folder.display()))
+        Self::read(&folder, patches)
+            .map_err(|why| format!("{why}; remove {} to fetch it again", folder.display()).into())
     }
 
     fn read(root: &Path, patches: &Classes) -> Result<Self, String> {

@@ -23,6 +23,7 @@ mod supported;
 mod upgrade;
 mod warm;
 
+pub use jars::Unavailable;
 pub use known::{known_bugs, listed_bugs};
 pub use software::ApacheNodes;
 pub use supported::{MAX_NODES, NODE_BYTES};
@@ -73,7 +74,7 @@ impl Apache {
     ///
     /// # Errors
     /// A sentence with the cause and the remedy.
-    pub fn find(given: &str, tuning: &Tuning) -> Result<Self, String> {
+    pub fn find(given: &str, tuning: &Tuning) -> Result<Self, Unavailable> {
         sim_guest::probe().map_err(|why| format!("{why}; `trial torture` tests a real cluster"))?;
         let java = Java::find()?;
         if !tuning.jvm_options.is_empty() {
@@ -91,7 +92,7 @@ impl Apache {
     }
 
     /// `is_tested`: it is the version that gets the patches.
-    fn inspect(given: &str, tuning: &Tuning, is_tested: bool, java: &Java) -> Result<Self, String> {
+    fn inspect(given: &str, tuning: &Tuning, is_tested: bool, java: &Java) -> Result<Self, Unavailable> {
         let patches = if is_tested { &tuning.patches[..] } else { &[] };
         let jars = jars::Jars::find(given, &classes::Classes::of_patches(patches)?)?;
         java.check(&jars.version, if release(&jars.version) >= Some((4, 0)) { 17 } else { 11 })?;

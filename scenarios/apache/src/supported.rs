@@ -93,8 +93,7 @@ impl Apache {
         if let Some(rule) = scenarios_file::broken_rule(scenario).filter(|_| release(newest) >= Some((4, 0))) {
             refuse("a setting".to_owned(), &rule);
         }
-        if let Some(Err(why)) = cluster.has_store().then(|| self.versions().try_for_each(|kafka| kafka.fetch_plug_in()))
-        {
+        if let Some(Err(why)) = cluster.has_store().then(|| self.fetch_plug_ins().map_err(|error| error.why)) {
             refuse("tiered storage".to_owned(), &why);
         }
         if cluster.log_dirs > 1 && release(&self.version) < Some((3, 7)) {

@@ -7,6 +7,7 @@ use broker_env::{Completion, Connection};
 use broker_types::lean::LeanSort;
 use scenarios_agent::cache;
 use scenarios_machine::{Files, Machine};
+use scenarios_program::guard::Guard;
 use sim_guest::{End, Notice, Program};
 use std::error::Error;
 use std::fs::{self, File};
@@ -96,6 +97,7 @@ pub(super) fn include_files(kafka: &Apache, machine: &Machine) {
 
 fn compile(kafka: &Apache) -> Result<(), Box<dyn Error>> {
     let (work, name, mut javac) = (tempfile::tempdir_in(cache()?)?, format!("{CLASS}.java"), Command::new(&kafka.java));
+    let _guard = Guard::of_path(work.path());
     fs::write(work.path().join(&name), SOURCE)?;
     javac.args(["-XX:TieredStopAtLevel=1", "-m", "jdk.compiler/com.sun.tools.javac.Main", "-proc:none", "-nowarn"]);
     let output = javac.args(["-cp", &kafka.class_path, &name]).current_dir(&work).stdin(Stdio::null()).output()?;

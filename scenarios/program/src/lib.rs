@@ -1,5 +1,6 @@
 //! The running program: its version, its output, and the commands that start it again.
 
+pub mod guard;
 pub mod output;
 pub mod shell;
 pub mod version;

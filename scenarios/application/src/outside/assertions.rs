@@ -13,7 +13,6 @@ use serde_json::Value;
 pub(crate) const ASSERTIONS: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 /// Of all lines of a run.
 pub(crate) const MAX_ASSERTION_BYTES: usize = 64 << 20;
-const MAX_LINE_BYTES: usize = 1 << 20;
 const MAX_IDS: usize = 10_000;
 /// The most characters of an id, and of details.
 const SHOWN: usize = 500;
@@ -36,7 +35,8 @@ struct Assertion {
     condition: bool,
     #[serde(default)]
     location: Value,
-    #[serde(default)]
+    /// Read separately, so that nothing in them can change a verdict.
+    #[serde(skip)]
     details: Value,
 }
 
@@ -73,9 +73,7 @@ impl Assertions {
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             let mut line = self.open.remove(&writer).unwrap_or_default();
             line.extend_from_slice(part);
-            if line.len() > MAX_LINE_BYTES {
-                self.miss(format!("a line has more than {} MiB", MAX_LINE_BYTES >> 20));
-            } else if !line.ends_with(b"\n") {
+            if !line.ends_with(b"\n") {
                 self.open.insert(writer, line);
             } else if let Err(error) = self.read(writer.0, at, &line) {
                 self.miss(format!("a line is invalid: {:.SHOWN$}", error.to_string()));
@@ -95,9 +93,16 @@ impl Assertions {
     }
 
     fn read(&mut self, instance: usize, at: SimTime, line: &[u8]) -> serde_json::Result<()> {
-        let text = String::from_utf8_lossy(line);
-        for line in serde_json::Deserializer::from_str(text.trim_start_matches('\u{feff}')).into_iter::<Line>() {
-            line?.antithesis_assert.into_iter().for_each(|assertion| self.add(instance, at, &assertion));
+        let text = super::lenient_json::repaired(String::from_utf8_lossy(line).trim_start_matches('\u{feff}'));
+        let mut lines = serde_json::Deserializer::from_str(&text).into_iter::<Line>();
+        let mut start = 0;
+        while let Some(line) = lines.next() {
+            if let Some(mut assertion) = line?.antithesis_assert {
+                let whole: Value = serde_json::from_str(&text[start..lines.byte_offset()]).unwrap_or_default();
+                assertion.details = whole["antithesis_assert"]["details"].clone();
+                self.add(instance, at, &assertion);
+            }
+            start = lines.byte_offset();
         }
         Ok(())
     }
@@ -194,6 +199,22 @@ mod tests {
         let many: String = (0..=MAX_IDS).map(|id| line(&id.to_string(), "always", [true; 3])).collect();
         for bad in ["no\n".to_owned(), text.replace("always", "often"), " ".repeat(MAX_LINE_BYTES + 1), many] {
             assert_eq!(judged(&[(1, &bad)]).gaps.len(), 1);
+        }
+    }
+
+    #[test]
+    fn details_never_change_a_verdict() {
+        let deep = "[".repeat(500) + &"]".repeat(500);
+        let long = format!("\"{}\"", "x".repeat(2 << 20));
+        for details in [r#"{"note":"ok \ud83d"}"#, "[NaN,-Infinity]", "1e999", &deep, &long] {
+            for holds in [false, true] {
+                let fields = format!(r#""assert_type":"always","hit":true,"must_hit":true,"condition":{holds}"#);
+                let result = judged(&[(
+                    0,
+                    &format!("{{\"antithesis_assert\":{{\"details\":{details},\"id\":\"a\",{fields}}}}}\n"),
+                )]);
+                assert_eq!((result.gaps.len(), result.checks[0].violations.is_empty()), (0, holds), "{details:.40}");
+            }
         }
     }
 }

@@ -22,6 +22,7 @@ pub fn read_records(file: &Bytes) -> Result<Vec<(Bytes, Bytes)>, String> {
         return Err("it is UTF-16 or binary; save it as UTF-8".to_owned());
     }
     let text = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
+    check_json(text.trim_ascii())?;
     let end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
     let lines = text.split(|byte| *byte == end).map(|line| line.strip_suffix(b"\r").unwrap_or(line));
     let mut lines = (1_usize..).zip(lines).filter(|(_, line)| !line.trim_ascii().is_empty()).peekable();
@@ -56,6 +57,25 @@ pub fn read_records(file: &Bytes) -> Result<Vec<(Bytes, Bytes)>, String> {
     Ok(records)
 }
 
+/// Refuses JSON whose lines are not its records.
+fn check_json(text: &[u8]) -> Result<(), String> {
+    let mut values = serde_json::Deserializer::from_slice(text).into_iter::<serde::de::IgnoredAny>();
+    let Some(Ok(_)) = values.next() else { return Ok(()) };
+    let first = &text[..values.byte_offset()];
+
+    if first.starts_with(b"[") && first.len() == text.len() {
+        return Err("it is one JSON array, but each line must be a record; convert it with `jq -c '.[]'`. \
+            If the array is one record, put a key and a tab before it"
+            .to_owned());
+    }
+    if first.contains(&b'\n') || first.contains(&b'\r') {
+        return Err(
+            "a JSON value has several lines, but each line must be a record; convert it with `jq -c .`".to_owned()
+        );
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -82,5 +102,13 @@ mod tests {
         ] {
             assert!(read(text).unwrap_err().contains(why), "{text:?}");
         }
+    }
+
+    #[test]
+    fn json_is_refused_unless_each_line_is_a_record() {
+        for text in ["[\n  {\"id\": 1},\n  {\"id\": 2}\n]\n", "\u{feff}[1, 2]\r\n", "{\n\t\"id\": 1\n}\n{}"] {
+            assert!(read(text).unwrap_err().contains("jq -c"), "{text}");
+        }
+        assert_eq!(["[1]\n[2]", "a\t[1, 2]", "[INFO] up"].map(|text| read(text).unwrap().len()), [2, 1, 1]);
     }
 }

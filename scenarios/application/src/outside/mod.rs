@@ -23,6 +23,7 @@ mod goal;
 pub mod guests;
 mod idle_member;
 mod input;
+mod lenient_json;
 mod link;
 mod member;
 mod messages;

@@ -14,6 +14,7 @@ pub use process::{Command, Destination};
 
 use crate::outside::{ClientSetup, Feed, Finished, Goal, Outside, Source};
 use scenarios_file::Scenario;
+use scenarios_program::guard::Guard;
 use scenarios_runner::cluster::NodeSoftware;
 use scenarios_runner::run::Options;
 use std::net::{Ipv4Addr, TcpListener};
@@ -78,6 +79,8 @@ pub fn serve(
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())?;
     let private = tempfile::Builder::new().permissions(std::fs::Permissions::from_mode(0o700)).tempdir();
     let private = private.map_err(|error| format!("no folder for the settings of clients: {error}"))?;
+    let temporary = [folder.path(), private.path()].into_iter().chain(log_file.iter().map(|file| file.path()));
+    let _guards: Vec<Guard> = temporary.map(Guard::of_path).collect();
     let (authenticator, files) = runtime.block_on(authentication::open(service.tls, &service.users, private.path()))?;
     if service.check.is_some() {
         let input = service.goal.feed.as_ref().map(Feed::as_file).unwrap_or_default();

@@ -4,6 +4,7 @@ use super::events::{Addresses, Event};
 use crate::outside::{ASSERTIONS, Exit, Input, MAX_ASSERTION_BYTES, MAX_CHECK_OUTPUT, Order};
 use bytes::Bytes;
 use rustix::process::{Pid, Signal, kill_process_group};
+use scenarios_program::guard::Guard;
 use std::ffi::OsString;
 use std::io::{IsTerminal, Read, Seek, SeekFrom};
 use std::os::unix::process::ExitStatusExt;
@@ -99,6 +100,7 @@ impl Command {
                 .for_each(|input| drop(events.send(Event::Input(input))));
         };
 
+        let guard = Guard::of_group();
         let mut child = match self.spawn(addresses, files) {
             Ok(child) => child,
             Err(error) => {
@@ -106,6 +108,7 @@ impl Command {
                 return None;
             }
         };
+        guard.watch(child.id()?);
         let id = Pid::from_raw(i32::try_from(child.id()?).ok()?)?;
         let process = Process(Arc::new(Group { id, has_ended: AtomicBool::new(false) }));
         let group = process.0.clone();
@@ -114,6 +117,7 @@ impl Command {
             // Its children end with it.
             group.signal(Signal::KILL);
             group.has_ended.store(true, Ordering::Relaxed);
+            drop(guard);
             let code = status.and_then(|status| status.code()).map(Exit::Code);
             exited(code.unwrap_or_else(|| Exit::Signal(status.and_then(|status| status.signal()).unwrap_or(0))));
         });

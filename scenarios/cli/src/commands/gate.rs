@@ -1,7 +1,7 @@
 //! `--baseline` and `--accept`.
 
 use super::settings::{read_file, refuse, software_of};
-use super::{INVALID_FILE, USAGE};
+use super::INVALID_FILE;
 use crate::cli::{BrokerArgs, GateArgs};
 use scenarios_file::Tuning;
 use scenarios_search::explore::gate::{Accepted, Gate};
@@ -38,7 +38,7 @@ pub(super) fn read(args: &GateArgs, tested: &BrokerArgs) -> Result<Gate, ExitCod
     let first = if tuning.upgrade_to.is_some() { first } else { baseline };
     tuning.upgrade_to = tuning.upgrade_to.map(|_| baseline.clone());
     let software = software_of(first, &tuning, tested.cold_jvm, &Default::default())
-        .map_err(|why| refuse("--baseline", &[why], USAGE))?;
+        .map_err(|error| super::settings::unavailable("--baseline", error))?;
 
     let versions = software.apache.iter().flat_map(|kafka| kafka.upgrade.iter().chain([kafka]));
     gate.listed = versions.flat_map(|kafka| scenarios_apache::listed_bugs(kafka)).collect();

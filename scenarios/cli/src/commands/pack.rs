@@ -11,6 +11,7 @@ use scenarios_application::outside::RECORDING;
 use scenarios_application::outside::guests::COMMAND_OPTIONS;
 use scenarios_machine::bundle::Writer;
 use scenarios_machine::{MACHINE, Place, Places, Record, Restored, Text, secrets, variables};
+use scenarios_program::guard::Guard;
 use scenarios_program::shell::quote;
 use scenarios_spec::folder::{CHECKPOINTS, SPEC};
 use serde::Serialize;
@@ -97,6 +98,7 @@ fn add_variables(record: &mut Record, names: &[String], places: &Places) -> Resu
 fn write(args: &PackArgs, folder: &Path, sources: &[Restored; 2]) -> Result<Packed, ExitCode> {
     let failed = |error: io::Error| refuse(&format!("cannot write {}: {error}", args.out.display()));
     let file = tempfile::NamedTempFile::new_in(args.out.with_file_name(".")).map_err(failed)?;
+    let _guard = Guard::of_path(file.path());
     let mut writer = Writer::new(file.as_file(), &sources[0].record).map_err(failed)?;
     let mut packed = Packed { schema: "kafka-trial/pack/v1", ..Packed::default() };
 

@@ -2,7 +2,7 @@
 
 use super::{INVALID_FILE, USAGE};
 use crate::cli::{BrokerArgs, SettingArgs};
-use scenarios_apache::Apache;
+use scenarios_apache::{Apache, Unavailable};
 use scenarios_file::{Bytes, Config, MAX_FILE_BYTES, Overrides, Scenario};
 use scenarios_file::{Software, Tuning};
 use scenarios_machine::Machine;
@@ -101,6 +101,13 @@ impl Settings {
         scenario.cluster.given.assumptions.extend(assumed);
         warnings.extend(scenarios_file::config_warnings(scenario).into_iter().filter(|line| !earlier.contains(line)));
         print("warning", named, &warnings);
+        if let Some(kafka) = Apache::of(&self.software)
+            && scenario.cluster.has_store()
+            && let Err(error @ Unavailable { may_pass: true, .. }) = kafka.fetch_plug_ins()
+        {
+            return Err(unavailable("--kafka", error));
+        }
+
         let mut shortened = scenario.clone();
         shortened.run.duration.0 = scenario.run.duration.0.min(until.unwrap_or(Duration::MAX));
         let errors = objections(scenario, &shortened, self.max_memory);
@@ -126,10 +133,19 @@ pub(super) fn software(args: &BrokerArgs) -> Result<Software, ExitCode> {
 pub(super) fn software_on(machine: &Machine, args: &BrokerArgs) -> Result<Software, ExitCode> {
     let Some(given) = &args.kafka else { return Ok(Software { is_derived: args.derive_facts, apache: None }) };
     software_of(given, &args.tuning.clone().into(), args.cold_jvm, machine)
-        .map_err(|why| refuse("--kafka", &[why], USAGE))
+        .map_err(|error| unavailable("--kafka", error))
 }
 
-pub(super) fn software_of(given: &str, tuning: &Tuning, is_cold: bool, machine: &Machine) -> Result<Software, String> {
+pub(super) fn unavailable(flag: &str, error: Unavailable) -> ExitCode {
+    refuse(flag, &[error.why], if error.may_pass { super::TRY_AGAIN } else { USAGE })
+}
+
+pub(super) fn software_of(
+    given: &str,
+    tuning: &Tuning,
+    is_cold: bool,
+    machine: &Machine,
+) -> Result<Software, Unavailable> {
     let kafka = Apache::find(given, tuning)?;
     Ok(Software { is_derived: true, apache: Some(if is_cold { kafka } else { kafka.warmed(machine) }.0) })
 }
