@@ -1,8 +1,8 @@
 //! Answers the questions of guests about real files, and records the answers.
 
 use crate::bundle::Bundle;
-use crate::local::{Local, hash_of, lock};
-use crate::record::number_of;
+use crate::local::{Local, bytes_of, hash_of, lock};
+use crate::record::{SHORT_HASH, WITHHELD, number_of};
 use crate::{Files, Record, Restored, Text, python};
 use sim_guest::{FileStatus, Inspector, RealFiles};
 use std::ffi::OsString;
@@ -13,6 +13,8 @@ use std::sync::{Arc, Mutex};
 
 /// The most names that a run records, with those in listings.
 const MAX_NAMES: usize = 500_000;
+/// Only the name of a larger file can show that it has a secret.
+const MAX_GUESSED_BYTES: u64 = 64 << 10;
 
 /// Returns the inspector for one start on the host of this name.
 pub type Inspectors = Arc<dyn Fn(&str) -> Option<Box<dyn Inspector>> + Send + Sync>;
@@ -131,9 +133,28 @@ impl Machine {
         files.clone()
     }
 
+    /// The same for a file that others may read. No hash in it identifies a secret.
+    pub fn published_files(&self) -> Files {
+        let mut files = self.files();
+        for (path, hash) in &mut files.contents {
+            let Ok(Some(hash)) = hash else { continue };
+            let path = path.path();
+            if self.is_bundle() || self.local.mounted(path).is_some() || crate::origin::is_installed(path) {
+                continue;
+            }
+
+            let bytes = self.source().content(path).ok().and_then(|file| bytes_of(&file, MAX_GUESSED_BYTES));
+            match crate::secrets::suspicion(path, &bytes.unwrap_or_default()) {
+                Some(_) => WITHHELD.clone_into(hash),
+                None => hash.truncate(SHORT_HASH),
+            }
+        }
+        files
+    }
+
     /// It has no places and no variables yet.
     pub fn record(&self) -> Record {
-        let files = self.files();
+        let files = self.published_files();
         Record::new(files, lock(&self.local.mounts).clone())
     }
 }

@@ -14,6 +14,11 @@ const VERSION: u32 = 1;
 /// More than Linux lets a program start with.
 const MAX_VARIABLE_BYTES: usize = 6 << 20;
 
+/// Stands in place of the hash of a secret, against which a reader could test guesses. Only its size is compared.
+pub const WITHHELD: &str = "withheld";
+/// Patterns miss some secrets. So a file that is not installed keeps only this many digits, which many guesses share.
+pub(crate) const SHORT_HASH: usize = 4;
+
 /// The error is Linux's number.
 pub(crate) type Answer<T> = Result<T, u8>;
 
@@ -69,6 +74,16 @@ impl Files {
     /// Fails if the file could not be opened.
     pub(crate) fn check_readable(&self, path: &Path) -> io::Result<()> {
         if let Some(Err(number)) = self.contents.get(path.as_os_str()) { Err(error(*number)) } else { Ok(()) }
+    }
+
+    /// Whether a file with this size and this whole hash is the recorded one, as far as the record shows.
+    pub(crate) fn matches(&self, path: &Path, size: u64, hash: &str) -> bool {
+        let has_size = matches!(self.status(path), Some(Ok(status)) if status.size == size);
+        self.hash(path).is_some_and(|kept| kept == hash || has_size && (kept == WITHHELD || kept == hash[..SHORT_HASH]))
+    }
+
+    pub fn withhold(&mut self, path: &Path) {
+        self.contents.insert(Text::of(path), Ok(Some(WITHHELD.to_owned())));
     }
 
     /// The files that were opened.

@@ -128,7 +128,7 @@ impl Restored {
     }
 
     /// Installers write the folder and the time into some files, such as the scripts and the caches of a virtualenv.
-    fn adapt(&self, path: &Path, hash: &str) -> Option<Vec<u8>> {
+    fn adapt(&self, path: &Path) -> Option<Vec<u8>> {
         let own = || bytes_of(&*self.local_content(path).ok()?, MAX_ADAPTED_BYTES);
         if let Some(source) = python::source_of(path) {
             let (now, then) = (self.local_status(&source).ok()?, self.status(&source).ok()?);
@@ -139,18 +139,22 @@ impl Restored {
             true => vec![format!("{}\n", self.zone().as_deref().unwrap_or("Etc/UTC"))],
             false => self.places.spellings(&String::from_utf8(own()?).ok()?),
         };
-        texts.into_iter().map(String::into_bytes).find(|bytes| hash_of_bytes(bytes) == hash)
+        texts.into_iter().map(String::into_bytes).find(|bytes| self.matches(path, bytes))
+    }
+
+    fn matches(&self, path: &Path, bytes: &[u8]) -> bool {
+        self.record.files.matches(path, bytes.len() as u64, &hash_of_bytes(bytes))
     }
 
     /// `None` unless the recorded run has read this file.
     fn find(&self, path: &Path) -> Option<Found> {
-        let hash = self.record.files.contents.get(path.as_os_str())?.as_ref().ok()?.as_deref().unwrap_or_default();
+        self.record.files.contents.get(path.as_os_str())?.as_ref().ok()?;
         if let Some(known) = lock(&self.found).get(path.as_os_str()) {
             return Some(known.clone());
         }
-        let found = match self.local_content(path).and_then(|file| hash_of(&file)) {
-            Ok(own) if own == hash => Found::Same,
-            _ => self.adapt(path, hash).map_or(Found::Other, |bytes| Found::Adapted(bytes.into())),
+        let found = match self.local_content(path).and_then(|file| Ok((file.metadata()?.len(), hash_of(&file)?))) {
+            Ok((size, hash)) if self.record.files.matches(path, size, &hash) => Found::Same,
+            _ => self.adapt(path).map_or(Found::Other, |bytes| Found::Adapted(bytes.into())),
         };
         Some(lock(&self.found).entry(Text::of(path)).or_insert(found).clone())
     }
@@ -158,7 +162,7 @@ impl Restored {
     /// The bytes of a file, if they have the recorded hash.
     pub fn exact_bytes(&self, path: &Path) -> Option<Vec<u8>> {
         let bytes = bytes_of(&*self.content(path).ok()?, MAX_HASHED_BYTES)?;
-        (hash_of_bytes(&bytes) == self.record.files.hash(path)?).then_some(bytes)
+        self.matches(path, &bytes).then_some(bytes)
     }
 
     /// The files and links of the recorded run that could not be shown as they were.
@@ -167,7 +171,7 @@ impl Restored {
         for path in files.statuses.keys().map(Text::path) {
             let is_same = match (files.status(path), self.find(path)) {
                 (Some(Ok(link)), _) if link.kind() == FileStatus::LINK => self.has_link(path, &link.target),
-                (_, Some(Found::Adapted(bytes))) => Some(hash_of_bytes(&bytes)) == files.hash(path),
+                (_, Some(Found::Adapted(bytes))) => self.matches(path, &bytes),
                 (_, found) => !matches!(found, Some(Found::Other)),
             };
             if is_same {

@@ -7,8 +7,22 @@ use std::sync::LazyLock;
 /// Of a text, this many bytes are searched.
 const SEARCHED_BYTES: usize = 1 << 20;
 /// The end of the name of a setting, and what follows it up to the value.
-const SETTING: &str =
-    r#"(?im)^[^#\n]*(password|passwd|passphrase|secret|token|(api|access|secret)[_.-]?key)["']?[ \t]*[=:>][ \t]*"#;
+const SETTING: &str = concat!(
+    r"(?im)^[^#\n]*(password|passwd|passphrase|[_.-](pass|pwd)|secret|token|(api|access|account|secret|private)[_.-]?key|",
+    r#"user[._]info|authorization|"auth|_auth)["']?[ \t]*[=:>][ \t]*"#
+);
+/// A password as an attribute of XML, as the default of a variable, of a user in a JAAS file, and the tokens of common services.
+const OTHER_FORMS: &str = concat!(
+    r#"(password|secret|token|key)["']\s+value\s*=\s*["'][^"'$#{]{3}|"#,
+    r#"(env|get|property)\(["'][\w.]*(pass|password|secret|token|api_key)["']\s*,\s*["'][^"']{3}|"#,
+    r#"\$\{[\w.]*(pass|password|secret|token):-?[^}?$]{3}|(LoginModule.*\s|^\s*)user_\w+="[^"]+"\s*(;|user_)|"#,
+    r"\b(?-i:AKIA[A-Z0-9]{16}|gh[pos]_\w{30}|glpat-[\w-]{20}|xox[bp]-\d{8})"
+);
+/// A line without any of these matches no pattern, and the patterns are slow.
+const WORDS: [&str; 15] = [
+    "pass", "pwd", "secret", "token", "key", "user_", "user.", "auth", "://", "akia", "ghp_", "gho_", "ghs_", "glpat",
+    "xox",
+];
 
 struct Patterns {
     path: Regex,
@@ -25,6 +39,7 @@ static PATTERNS: LazyLock<Patterns> = LazyLock::new(|| {
     Patterns {
         path: pattern(concat!(
             r"/(\.(ssh|aws|azure|gnupg|kube|docker|config/gcloud)|run/secrets|ssl/private)/|^/etc/g?shadow|",
+            r"/\.git/(modules/.*/)?config$|/\.m2/settings[^/]*\.xml$|/\.gradle/gradle\.properties$|\.tf(state|vars)$|",
             r"/\.(env[^/]*|netrc|pgpass|npmrc|pypirc|my\.cnf)$|\.(env|key|p12|pfx|jks|jceks|keystore|keytab)$"
         )),
         name: pattern(r"(?i)/secrets?/[^/]*$|(secret|credential|password|token|api[_-]?key)s?([._-][^/]*)?$"),
@@ -32,7 +47,7 @@ static PATTERNS: LazyLock<Patterns> = LazyLock::new(|| {
         library: pattern(r"^/(usr/)?(lib|share)|^/etc/(java-|ssl/openssl)|/conf/security/|/(node_modules|gems)/"),
         key: pattern(r"PRIVATE KEY( BLOCK)?-----(\s|\\n|\\)+[\w+/-]{8}"),
         quoted: pattern(&format!(
-            r#"{SETTING}["'][^"'\s$%{{<][^"'\n]{{2,}}["']|://[^/:@\s]*:[^/@\s$%{{<]+@|[ ;?&]password=[\w-]+[ ;&"']"#
+            r#"{SETTING}["'][^"'\s$%{{<][^"'\n]{{2,}}["']|://[^/:@\s]*:[^/@\s$%{{<]+@|[ ;?&]password=[\w-]+[ ;&"']|{OTHER_FORMS}"#
         )),
         bare: pattern(&format!(r#"{SETTING}[^"'\s$%{{<]{{3}}"#)),
     }
@@ -57,7 +72,18 @@ pub fn suspicion(path: &Path, bytes: &[u8]) -> Option<&'static str> {
     if text.contains("PRIVATE KEY") && patterns.key.is_match(&text) {
         return Some("it has a private key");
     }
-    let has_password = !is_library && (patterns.quoted.is_match(&text) || !is_code && patterns.bare.is_match(&text));
+    if is_library {
+        return None;
+    }
+    if scenarios_program::secrets::known().are_in(start) {
+        return Some("it has the value of a secret variable");
+    }
+
+    let mut lines = text.lines().filter(|line| {
+        let lower = line.to_ascii_lowercase();
+        WORDS.iter().any(|word| lower.contains(word))
+    });
+    let has_password = lines.any(|line| patterns.quoted.is_match(line) || !is_code && patterns.bare.is_match(line));
     has_password.then_some("it seems to have a password")
 }
 
@@ -77,6 +103,14 @@ mod tests {
             ("/app/a.py", "connect('postgres://ann:hunter2@db/shop')", true),
             ("/app/a.py", "connect('host=db password=hunter2')", true),
             ("/app/a.py", "connect(password=password)\ntoken = os.environ['TOKEN']", false),
+            ("/app/context.xml", r#"<property name="password" value="MADEUP04"/>"#, true),
+            ("/app/a.py", r#"PASSWORD = os.getenv("PASSWORD", "MADEUP06")"#, true),
+            ("/app/a.py", r#"DB_PASS = "MADEUP02""#, true),
+            ("/app/git", "\textraheader = AUTHORIZATION: basic MADEUP05", true),
+            ("/app/.git/config", "", true),
+            ("/app/jaas.conf", r#"KafkaServer { PlainLoginModule required user_shop="MADEUP03"; };"#, true),
+            ("/app/a.properties", "basic.auth.user.info=shop:MADEUP01", true),
+            ("/app/a.py", "send(key='order', user_id=\"7\")\nbypass = 'never'", false),
             ("/app/a.yml", "# password: example\npassword: ${PASSWORD}", false),
             ("/usr/lib/python3.11/secrets.py", "password = 'example'", false),
         ] {

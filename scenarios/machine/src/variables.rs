@@ -1,7 +1,8 @@
 //! The environment of a recorded run.
 
-use crate::record::{Variable, Variables, is_ordinary};
+use crate::record::{Variable, Variables, WITHHELD, is_ordinary};
 use crate::{Place, Places, Record, Text};
+use scenarios_program::secrets;
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -23,8 +24,15 @@ pub struct Changes {
     pub hidden: Vec<String>,
 }
 
-/// A value can be a password, so its hash is too short to identify it.
-pub fn hash(value: &OsStr) -> String {
+/// The hash that a folder may have of a variable.
+pub fn published_hash(name: &OsStr, value: &OsStr) -> String {
+    let text = value.to_string_lossy();
+    let is_secret = secrets::is_secret(&name.to_string_lossy(), &text) || secrets::known().are_in(text.as_bytes());
+    if is_secret { WITHHELD.to_owned() } else { hash(value) }
+}
+
+/// Any value can be a password, so its hash is too short to identify it.
+fn hash(value: &OsStr) -> String {
     format!("{:04x}", xxhash_rust::xxh3::xxh3_64(value.as_encoded_bytes()) & 0xffff)
 }
 
@@ -37,14 +45,14 @@ impl Variable {
     pub fn recognize(&self, own: &OsStr, places: &Places) -> Option<OsString> {
         let spellings = places.spellings(&own.to_string_lossy()).into_iter().map(OsString::from);
         let mut all = std::iter::once(own.to_owned()).chain(spellings);
-        all.find(|value| value.len() == self.length as usize && hash(value) == self.hash)
+        all.find(|value| value.len() == self.length as usize && (self.hash == WITHHELD || hash(value) == self.hash))
     }
 }
 
 pub fn record(environment: &Environment) -> Variables {
     let recorded = |(name, value): &(OsString, OsString)| {
         let kept = is_harmless(name).then(|| Text::of(value));
-        (Text::of(name), Variable { hash: hash(value), length: value.len() as u32, value: kept })
+        (Text::of(name), Variable { hash: published_hash(name, value), length: value.len() as u32, value: kept })
     };
     environment.iter().map(recorded).collect()
 }

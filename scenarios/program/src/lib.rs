@@ -2,5 +2,6 @@
 
 pub mod guard;
 pub mod output;
+pub mod secrets;
 pub mod shell;
 pub mod version;

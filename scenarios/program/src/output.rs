@@ -1,4 +1,4 @@
-//! What `trial` prints. A closed pipe (`| head`) is ignored, and all text is made [`printable`].
+//! What `trial` prints. A closed pipe (`| head`) is ignored, and all text loses its secrets and is made [`printable`].
 //!
 //! `eprint!` and `eprintln!` replace those of the standard library in the crates that import them, because those panic on a closed pipe.
 
@@ -40,7 +40,7 @@ pub fn allow_color(color: bool) {
 }
 
 pub fn text(message: Arguments<'_>) -> String {
-    printable(&message.to_string(), COLOR.load(Ordering::Relaxed))
+    printable(&crate::secrets::known().hide(&message.to_string()), COLOR.load(Ordering::Relaxed))
 }
 
 pub fn to_stderr(message: Arguments<'_>) {

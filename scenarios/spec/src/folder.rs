@@ -2,6 +2,7 @@
 //!
 //! It has the timeline, which any later build can show, and the spec, with which the same build runs it again.
 
+use super::filter;
 use super::{ClientSpec, RunSpec};
 use reports::RunReport;
 use scenarios_application::outside::guests::COMMAND_OPTIONS;
@@ -143,7 +144,7 @@ impl RunSpec {
             std::fs::write(out.join(RECORDING), recording.encode())?;
         }
         if let ClientSpec::Simulated(application) = &self.clients {
-            std::fs::write(out.join(COMMAND_OPTIONS), application.options.encode())?;
+            std::fs::write(out.join(COMMAND_OPTIONS), application.options.without_secrets().encode())?;
             std::fs::write(out.join(COMMAND_LOG), &run.log)?;
             for member in application.members.iter().filter(|_| application.system.is_some()) {
                 let prefix = format!("{}: ", member.name);
@@ -156,16 +157,20 @@ impl RunSpec {
             }
         }
 
-        // What shows it.
+        // What shows it. The options of Apache Kafka can have a secret too.
+        if self.scenario.cluster.software.apache.is_some() {
+            filter::report(&mut run.report);
+        }
         let report = &run.report;
         std::fs::write(out.join(RESULTS), format!("{:#}\n", reports::run_json(report)))?;
         reports::stored::write(report, &mut File::create(out.join(TIMELINE))?)?;
         if let Some(file) = &run.log_file {
-            std::fs::copy(file.path(), out.join(COMMAND_LOG))?;
+            filter::copy_log(file.path(), &out.join(COMMAND_LOG))?;
         }
         if let Some(kafka) = &report.timeline.kafka {
             std::fs::write(out.join(KAFKA_LOG), kafka.text(|node| report.timeline.node_name(node)))?;
         }
+        filter::folder(out, &[HISTORY, "all.log"], &[SCENARIO, MACHINE, RECORDING, COMMAND_OPTIONS])?;
         save_page(report, out)
     }
 }

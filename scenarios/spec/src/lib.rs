@@ -2,6 +2,7 @@
 
 mod command;
 mod encoding;
+mod filter;
 pub mod folder;
 mod production;
 mod reference;
@@ -128,6 +129,9 @@ impl RunSpec {
         let spec = with_reference.as_ref().unwrap_or(self);
         let mut finished = spec.run_as_it_is(options, ready)?;
         spec.confirm_limits(&mut finished.report, options)?;
+        if !matches!(self.clients, ClientSpec::Workloads) {
+            filter::report(&mut finished.report);
+        }
         Ok(finished)
     }
 

@@ -30,7 +30,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
 /// The crates of `trial`, and those of them that each may import. All may import the crates above.
 const TRIAL_MAY_IMPORT: &[(&str, &[&str])] = &[
     ("scenarios-program", &[]),
-    ("scenarios-machine", &[]),
+    ("scenarios-machine", &["program"]),
     ("scenarios-file", &["program"]),
     ("scenarios-runner", &["program", "file"]),
     ("scenarios-agent", &["program"]),

@@ -1,11 +1,11 @@
 //! Assertions inside the application, in the local output format of the Antithesis SDKs: one JSON object in each line.
 
 use super::Judged;
-use super::member::Secrets;
 use broker_types::lean::LeanMap;
 use checker::cite;
 use checker::{CheckResult, SimTime};
 use reports::guests::ASSERTION;
+use scenarios_program::secrets;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -64,6 +64,11 @@ pub(super) struct Assertions {
     gap: Option<String>,
 }
 
+/// Secrets go first, because the cut could leave a part of one.
+fn shown(text: &str) -> String {
+    format!("{:.SHOWN$}", secrets::known().hide_all(text))
+}
+
 impl Assertions {
     pub(super) fn write(&mut self, writer: (usize, u32), at: SimTime, bytes: &[u8]) {
         self.bytes += bytes.len();
@@ -76,7 +81,7 @@ impl Assertions {
             if !line.ends_with(b"\n") {
                 self.open.insert(writer, line);
             } else if let Err(error) = self.read(writer.0, at, &line) {
-                self.miss(format!("a line is invalid: {:.SHOWN$}", error.to_string()));
+                self.miss(format!("a line is invalid: {}", shown(&error.to_string())));
             }
         }
     }
@@ -108,7 +113,7 @@ impl Assertions {
     }
 
     fn add(&mut self, instance: usize, at: SimTime, assertion: &Assertion) {
-        let id = format!("{:.SHOWN$}", assertion.id);
+        let id = shown(&assertion.id);
         if self.by_id.len() >= MAX_IDS && !self.by_id.contains_key(&id) {
             return self.miss(format!("there are more than {MAX_IDS} different ones"));
         }
@@ -126,25 +131,23 @@ impl Assertions {
     }
 
     /// `who` names an instance.
-    pub(super) fn judge(&self, who: &dyn Fn(usize) -> String, secrets: &Secrets, out: &mut Judged) {
+    pub(super) fn judge(&self, who: &dyn Fn(usize) -> String, out: &mut Judged) {
         let mut check = CheckResult::new("assertions");
         for (id, tally) in &self.by_id {
-            let id = broker_types::OneLine(&secrets.hide(id)).to_string();
+            let id = broker_types::OneLine(id).to_string();
             // One that has failed is listed as a failure, and not again as never reached.
             let judged = tally.held + u64::from(tally.failure.is_some());
             check.opportunity(judged);
             out.marks.extend(tally.must_hold.then(|| (format!("{ASSERTION}{id}"), judged)));
             if let Some((at, instance, details)) = &tally.failure {
                 let mut evidence = vec![format!("an assertion of {} failed: {id}", who(*instance))];
-                evidence.extend(details.iter().map(|line| secrets.hide(line)));
+                evidence.extend_from_slice(details);
                 let evidence = cite::proof(|| [evidence, vec![cite::grouped_as(&id)]].concat());
                 check.violate("The assertions of the application hold.", evidence, Some(at.0));
             }
         }
         out.checks.extend((!self.by_id.is_empty()).then_some(check));
-        out.gaps.extend(
-            self.gap.iter().map(|why| format!("not all assertions were judged, because {}", secrets.hide(why))),
-        );
+        out.gaps.extend(self.gap.iter().map(|why| format!("not all assertions were judged, because {why}")));
     }
 }
 
@@ -152,8 +155,8 @@ impl Assertion {
     fn evidence(&self) -> Vec<String> {
         let place = self.location["file"].as_str().zip(self.location["begin_line"].as_u64());
         let details = Some(self.details.to_string()).filter(|text| text != "null" && text != "{}");
-        let place = place.map(|(file, line)| format!("at {file:.SHOWN$}:{line}"));
-        place.into_iter().chain(details.map(|text| format!("details: {text:.SHOWN$}"))).collect()
+        let place = place.map(|(file, line)| format!("at {}:{line}", shown(file)));
+        place.into_iter().chain(details.map(|text| format!("details: {}", shown(&text)))).collect()
     }
 }
 
@@ -170,7 +173,7 @@ mod tests {
         let (mut all, mut judged) = (Assertions::default(), Judged::default());
         writes.iter().for_each(|(writer, text)| all.write((0, *writer), SimTime(1), text.as_bytes()));
         all.close(0, SimTime(2));
-        all.judge(&|_| "it".to_owned(), &Secrets::default(), &mut judged);
+        all.judge(&|_| "it".to_owned(), &mut judged);
         judged
     }
 

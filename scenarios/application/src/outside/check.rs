@@ -91,7 +91,8 @@ impl Check {
     }
 
     fn conclude(&mut self, now: SimTime, exit: Option<Exit>, activity: &mut Activity) {
-        let output = activity.output.secrets.hide(&String::from_utf8_lossy(&activity.check_output));
+        let output =
+            scenarios_program::secrets::known().hide_all(&String::from_utf8_lossy(&activity.check_output)).into_owned();
         let lines = output.lines().map(str::trim_end).filter(|line| !line.is_empty()).rev().take(SHOWN.0);
         let mut lines: Vec<String> = lines
             .map(|line| format!("{line:.*}{}", SHOWN.1, if line.chars().count() > SHOWN.1 { "…" } else { "" }))

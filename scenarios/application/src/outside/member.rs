@@ -9,11 +9,6 @@ pub(crate) const READY_TIME: Duration = Duration::from_secs(120);
 /// It counts as ready this much later, because a server can listen before it answers.
 pub(crate) const WARMING_UP: Duration = Duration::from_secs(1);
 
-/// A variable with one of these in its name is taken for a secret.
-const SECRET_NAMES: [&str; 6] = ["PASS", "PWD", "SECRET", "TOKEN", "KEY", "CREDENTIAL"];
-/// A shorter value would be found in ordinary words and numbers.
-const SHORTEST_SECRET: usize = 4;
-
 #[derive(Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Role {
     /// An instance of `-- COMMAND`.
@@ -67,37 +62,5 @@ impl Member {
 
     pub fn is_called(&self, name: &str) -> bool {
         self.role != Role::Check && (self.name == name || self.service.as_deref() == Some(name))
-    }
-}
-
-/// The names and values of the variables that no report may show, even if a program prints them.
-#[derive(Default)]
-pub(crate) struct Secrets(Vec<(String, String)>);
-
-impl Secrets {
-    pub(crate) fn of(members: &[Member]) -> Self {
-        let is_secret = |(name, value): &&(String, String)| {
-            let has_password =
-                value.contains("://") && value.contains('@') || value.to_lowercase().contains("password=");
-            value.len() >= SHORTEST_SECRET
-                && (has_password || SECRET_NAMES.iter().any(|part| name.to_uppercase().contains(part)))
-        };
-        Secrets(
-            members
-                .iter()
-                .filter(|member| member.number == 1)
-                .flat_map(|member| &member.environment)
-                .filter(is_secret)
-                .cloned()
-                .collect(),
-        )
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    pub(crate) fn hide(&self, text: &str) -> String {
-        self.0.iter().fold(text.to_owned(), |text, (name, value)| text.replace(value, &format!("${name}")))
     }
 }

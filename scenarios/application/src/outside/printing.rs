@@ -1,9 +1,10 @@
 //! What the instances of a command print.
 
-use super::member::{Member, Secrets};
+use super::member::Member;
 use broker_types::lean::LeanSort;
 use checker::SimTime;
 use reports::guests::Printed;
+use scenarios_program::secrets;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -39,7 +40,6 @@ pub(crate) struct Printing {
     names: Vec<String>,
     /// Whether each line of the log has its simulated time.
     has_times: bool,
-    pub(super) secrets: Secrets,
     log: Vec<u8>,
     is_log_full: bool,
     /// Gets each part of `log` at once.
@@ -55,7 +55,6 @@ impl Printing {
             open: vec![(SimTime(0), Vec::new()); members.len()],
             names: members.iter().map(|member| member.name.clone()).collect(),
             has_times: members.iter().any(|member| member.service.is_some()),
-            secrets: Secrets::of(members),
             ..Printing::default()
         }
     }
@@ -79,8 +78,8 @@ impl Printing {
         if open.is_empty() {
             return;
         }
-        if !self.secrets.is_empty() {
-            *open = self.secrets.hide(&String::from_utf8_lossy(open)).into();
+        if let std::borrow::Cow::Owned(hidden) = secrets::known().hide_all(&String::from_utf8_lossy(open)) {
+            *open = hidden.into();
         }
         let line = open.strip_suffix(b"\n").unwrap_or(open);
         let written = self.log.len();

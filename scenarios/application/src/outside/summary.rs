@@ -37,7 +37,7 @@ impl Outside {
             entries: seen.replaced_records(),
             ..Judged::default()
         };
-        activity.assertions.judge(&|index| self.who(index), &activity.output.secrets, &mut judged);
+        activity.assertions.judge(&|index| self.who(index), &mut judged);
         let Some(ending) = &activity.ending.clone() else { return judged };
 
         // How the run has ended decides how much of the result is due.

@@ -59,6 +59,9 @@ pub fn serve(
     mut service: Service,
     ready: &dyn Fn(&Addresses),
 ) -> Result<Finished, String> {
+    for user in &service.users {
+        scenarios_program::secrets::learn("PASSWORD", &user.password);
+    }
     let log_file = service.keeps_output.then(tempfile::NamedTempFile::new).transpose();
     let log_file = log_file.map_err(|error| format!("no file for the command's output: {error}"))?;
     if let Some((command, file)) = service.command.as_mut().zip(log_file.as_ref()) {

@@ -10,10 +10,12 @@ use std::path::PathBuf;
 impl Application {
     /// `read` are the files of its own guests.
     pub(super) fn inputs(&self, read: &LeanSet<PathBuf>) -> Inputs {
-        let files = self.machine.files();
+        let files = self.machine.published_files();
         let file = |path: &PathBuf| (path.display().to_string(), files.hash(path).unwrap_or("unreadable".to_owned()));
-        let environment =
-            self.environment.iter().map(|(name, value)| (name.display().to_string(), variables::hash(value)));
+        let environment = self
+            .environment
+            .iter()
+            .map(|(name, value)| (name.display().to_string(), variables::published_hash(name, value)));
         Inputs {
             command: self.command.clone(),
             check: self.options.check.clone(),

@@ -33,6 +33,7 @@ pub fn run(
     software: Arc<dyn NodeSoftware>,
     machine: &Machine,
 ) -> Finished {
+    application.register_secrets();
     let own = &application.options;
     let plan = ClientSetup {
         ports: (FIRST_PORT..).take(scenario.cluster.brokers as usize).collect(),

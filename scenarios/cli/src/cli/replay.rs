@@ -18,7 +18,10 @@ pub struct PackArgs {
     /// The new tar archive. Only you can read it.
     #[arg(long, value_name = "FILE")]
     pub(crate) out: PathBuf,
-    /// Takes this file although it seems to have a secret. Can be repeated.
+    /// Leaves out the files that are neither installed nor tracked by git.
+    #[arg(long)]
+    pub(crate) only_tracked: bool,
+    /// Takes this file although it would be left out. Can be repeated.
     #[arg(long = "with-file", value_name = "FILE")]
     pub(crate) files: Vec<PathBuf>,
     /// Takes the value of this variable from your environment. Can be repeated.

@@ -132,6 +132,7 @@ pub(super) fn environment() -> Vec<(OsString, OsString)> {
 
 /// Runs the setups of its services.
 pub(super) fn set_up(mut application: Application, machine: &Machine) -> Result<Application, ExitCode> {
+    application.register_secrets();
     application.set_up(machine).map_err(|error| {
         eprintln!("trial: cannot keep the result of the setup: {error}");
         ExitCode::from(TRY_AGAIN)

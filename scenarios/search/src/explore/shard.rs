@@ -230,7 +230,7 @@ impl Writer {
     }
 
     fn write(&mut self, value: &impl Serialize) -> io::Result<()> {
-        let line = serde_json::to_string(value)? + "\n";
+        let line = scenarios_program::secrets::known().hide(&serde_json::to_string(value)?).into_owned() + "\n";
         self.checksum = xxh3_64_with_seed(line.as_bytes(), self.checksum);
         self.file.write_all(line.as_bytes())
     }

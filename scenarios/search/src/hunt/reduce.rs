@@ -44,13 +44,14 @@ impl Attempt {
     }
 
     fn save(&mut self, folder: &Path) -> std::io::Result<()> {
-        self.spec.save(&mut self.run, folder)?;
+        std::fs::create_dir_all(folder)?;
         let timeline = &self.run.report.timeline;
         checker::write_recording_to(
             &timeline.context,
             &timeline.history,
             &mut std::fs::File::create(folder.join(HISTORY))?,
-        )
+        )?;
+        self.spec.save(&mut self.run, folder)
     }
 }
 

@@ -5,6 +5,7 @@ use crate::outside::recording::{seal, unseal};
 use crate::outside::{Goal, MAX_SIZE, MAX_TIME_LIMIT, add_defaults, older};
 use broker_security::TestUser;
 use scenarios_file::{MAX_INSTANCES, Scenario};
+use scenarios_program::secrets;
 use scenarios_program::shell::quote;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
@@ -72,6 +73,13 @@ pub struct Application {
 impl CommandOptions {
     pub const TIME_LIMIT: Duration = Duration::from_secs(600);
     pub const MAX_BYTES: u64 = 1 << 30;
+
+    /// A replay does not need the line of the check, because the user types it again.
+    #[must_use]
+    pub fn without_secrets(&self) -> Self {
+        let check = self.check.as_ref().map(|line| secrets::known().hide(line).into_owned());
+        CommandOptions { check, ..self.clone() }
+    }
 
     pub fn encode(&self) -> Vec<u8> {
         seal(MAGIC, VERSION, self)
@@ -144,9 +152,17 @@ impl Application {
         self.options.flags() + &self.options.typed(&self.command)
     }
 
-    /// Some output of its programs, as a log may show it.
-    pub fn without_secrets(&self, text: &str) -> String {
-        crate::outside::member::Secrets::of(&self.members).hide(text)
+    /// Tells the filter of this process about the variables of its programs, and about the passwords of its users.
+    pub fn register_secrets(&self) {
+        for (name, value) in &self.environment {
+            secrets::learn(&name.to_string_lossy(), &value.to_string_lossy());
+        }
+        for (name, value) in self.members.iter().flat_map(|member| &member.environment) {
+            secrets::learn(name, value);
+        }
+        for password in &self.passwords {
+            secrets::learn("PASSWORD", password);
+        }
     }
 
     pub(super) fn users(&self) -> Vec<TestUser> {

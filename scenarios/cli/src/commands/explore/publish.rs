@@ -2,6 +2,7 @@
 
 use crate::cli::{Common, Format};
 use reports::{CampaignReport, campaign};
+use scenarios_program::secrets;
 use serde_json::Value;
 use std::io::Write;
 use std::path::Path;
@@ -13,7 +14,8 @@ pub(crate) fn print(report: &CampaignReport, json: &Value, format: Format) {
         Format::Junit => out!("{}", campaign::junit(report)),
         Format::Github => {
             // `out!` would escape these commands.
-            let _ = std::io::stdout().write_all(campaign::github_annotations(report).as_bytes());
+            let _ =
+                std::io::stdout().write_all(secrets::known().hide(&campaign::github_annotations(report)).as_bytes());
             summarize_job(&campaign::github_summary(report));
         }
     }
@@ -37,7 +39,7 @@ pub(crate) fn title(plan: &scenarios_search::explore::Identity) -> String {
 /// Writes a page beside the folders of its runs.
 pub(crate) fn save_page(dir: &Path, title: &str, page: &str, common: &Common) {
     let path = dir.join(format!("{}.html", title.replace(' ', "-")));
-    match std::fs::create_dir_all(dir).and_then(|()| std::fs::write(&path, page)) {
+    match std::fs::create_dir_all(dir).and_then(|()| std::fs::write(&path, &*secrets::known().hide(page))) {
         Ok(()) if common.quiet => {}
         Ok(()) if common.format == Format::Text => outln!("Look closer  {}", path.display()),
         // A program reads stdout.
@@ -54,7 +56,7 @@ fn summarize_job(summary: &str) {
         return;
     };
     let opened = std::fs::OpenOptions::new().create(true).append(true).open(&file);
-    if let Err(error) = opened.and_then(|mut opened| opened.write_all(summary.as_bytes())) {
+    if let Err(error) = opened.and_then(|mut opened| opened.write_all(secrets::known().hide(summary).as_bytes())) {
         eprintln!("trial: {}: {error}", file.to_string_lossy());
     }
 }

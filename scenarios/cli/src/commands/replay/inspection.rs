@@ -126,14 +126,13 @@ pub(super) struct State {
     pub(super) wakers: LeanMap<String, Waker>,
 }
 
+fn without_secrets(bytes: &[u8]) -> String {
+    scenarios_program::secrets::known().hide_all(&String::from_utf8_lossy(bytes)).into_owned()
+}
+
 impl State {
     fn now(&self) -> SimTime {
         self.run.as_ref().map_or(START, |(world, _)| world.now())
-    }
-
-    fn text(&self, bytes: &[u8]) -> String {
-        let text = String::from_utf8_lossy(bytes);
-        self.application.as_ref().map_or_else(|| text.to_string(), |application| application.without_secrets(&text))
     }
 
     fn copy(&mut self, world: &World, time: Option<Duration>) {
@@ -193,7 +192,7 @@ impl Inspection {
             .copies
             .iter()
             .map(|(folder, _)| Err(format!("{} is empty, because the run ended earlier", folder.display())));
-        let visits = state.visits.iter().map(|visit| visit.result(&state.text(&visit.output)));
+        let visits = state.visits.iter().map(|visit| visit.result(&without_secrets(&visit.output)));
 
         let results: Vec<_> = logs.chain(missed).chain(visits).collect();
         state.results.extend(results);
@@ -234,7 +233,7 @@ struct OfHost {
 impl OfHost {
     fn end_line(&mut self) {
         let mut state = self.inspection.state();
-        let text = state.text(&std::mem::take(&mut self.line.1));
+        let text = without_secrets(&std::mem::take(&mut self.line.1));
         state.output.iter_mut().filter(|_| !text.is_empty()).for_each(|log| log.add(self.line.0, &self.host, &text));
     }
 }
