@@ -64,6 +64,10 @@ impl Quorum {
         }
     }
 
+    pub(crate) fn votes_for(&self, candidate: NodeId, epoch: LeaderEpoch, voters: &VoterList) -> usize {
+        voters.iter().filter(|(voter, _)| self.votes.get(&(*voter, epoch)) == Some(&candidate)).count()
+    }
+
     /// An epoch is won once, by a candidate that a majority voted for.
     pub(crate) fn became_leader(
         &mut self,
@@ -78,7 +82,7 @@ impl Quorum {
         if self.candidates.get(&source.node) != Some(&(epoch, source.incarnation)) {
             wrong_role(source, out, leads, || "it was not a candidate in that epoch".to_owned());
         }
-        let votes = voters.iter().filter(|(voter, _)| self.votes.get(&(*voter, epoch)) == Some(&source.node)).count();
+        let votes = self.votes_for(source.node, epoch, voters);
         if !voters.is_empty() && votes * 2 <= voters.len() {
             wrong_role(source, out, leads, || format!("{votes} of {} voters voted for it", voters.len()));
         }

@@ -103,8 +103,14 @@ impl WhiteBox {
         ensure(is_right, || [did(), format!("its own log {}", describe(own))])
     }
 
-    pub(super) fn check_quorum_leadership(&self, node: NodeId, epoch: LeaderEpoch) -> Checked {
-        ensure(self.quorum.has_won(node, epoch), || {
+    pub(super) fn check_quorum_leadership(&mut self, node: NodeId, epoch: LeaderEpoch) -> Checked {
+        if self.quorum.has_won(node, epoch) {
+            return Some(Ok(()));
+        }
+
+        // A winner that is shutting down resigns before its first record, so only the votes show its victory.
+        let voters = self.voters_of(node);
+        ensure(self.quorum.votes_for(node, epoch, &voters) * 2 > voters.len(), || {
             [format!("named itself as leader of quorum epoch {epoch}"), "it had not won that election".to_owned()]
         })
     }

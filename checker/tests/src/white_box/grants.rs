@@ -84,6 +84,12 @@ fn a_voter_grants_only_what_it_has_stored_and_won() {
 }
 
 #[test]
+fn a_winner_without_a_record_needs_a_majority_of_votes() {
+    let cast = [(101, 8), (103, 8), (101, 9)].map(|(voter, epoch)| Event::Says(voter, 1, votes(epoch, 101)));
+    assert_twins(&cast, 101, [8, 9].map(|epoch| Grant::QuorumLeadership { epoch: LeaderEpoch(epoch) }));
+}
+
+#[test]
 fn a_controller_grants_only_what_the_quorum_has_committed() {
     let isr = |from, to, isr: &[i32]| Grant::Isr {
         partition: data(),
