@@ -259,6 +259,24 @@ fn a_host_without_power_is_silent_until_it_is_back_and_resets_then() {
 }
 
 #[test]
+fn a_write_to_a_restarted_host_is_reset_before_the_next_probe() {
+    sim::run(1, exact(), |world| async move {
+        let (server, _, env) = pair(&world);
+        world.sleep(Duration::from_millis(1)).await;
+        let mut connection = env.network().connect("server", PORT).await.unwrap();
+        world.sleep(Duration::from_secs(1)).await;
+        world.power_loss(server);
+        world.sleep(Duration::from_secs(1)).await;
+        world.start(server);
+
+        let start = world.now();
+        assert_eq!(say(&mut connection, "anybody?").await, Err(ErrorKind::ConnectionReset));
+        assert!(world.now() - start < Duration::from_secs(1), "{:?}", world.now() - start);
+    })
+    .expect_clean();
+}
+
+#[test]
 fn a_host_that_stays_without_power_is_given_up() {
     sim::run(1, exact(), |world| async move {
         let (server, _, env) = pair(&world);

@@ -81,6 +81,8 @@ pub(crate) struct End {
     pub(crate) reset: Option<Reset>,
     /// The time of the first packet from this end that was not acknowledged. Only set while the connection is broken.
     pub(crate) unacked_since: Option<SimTime>,
+    /// The time of the keep-alive probe that its reset answers. A write before then gets an earlier one.
+    probed_at: SimTime,
     /// Wakes the task that waits for data.
     pub(crate) reader: Option<Waker>,
     /// The earliest alarm for `reader`.
@@ -109,6 +111,7 @@ impl End {
             shut: false,
             reset: None,
             unacked_since: None,
+            probed_at: SimTime(0),
             reader: None,
             reader_armed: SimTime::NEVER,
             writer: None,
@@ -452,6 +455,7 @@ impl Net {
     /// The other kernel does not know the connection, and answers the packet that `side` sends at `asked` with a reset.
     fn answer_with_reset(&mut self, conn: &mut Conn, side: usize, asked: SimTime) {
         let (host, peer) = (conn.ends[side].host, conn.ends[other(side)].host);
+        conn.ends[side].probed_at = if conn.ends[side].unacked_since.is_none() { asked } else { SimTime(0) };
         let at = if asked == SimTime::NEVER {
             asked
         } else {
@@ -465,7 +469,7 @@ impl Net {
     /// flight.
     pub(crate) fn write_to_closed(&mut self, now: SimTime, conn: &mut Conn, side: usize, wakes: &mut Wakes) {
         let known = conn.ends[side].reset.is_some_and(|reset| reset.at != SimTime::NEVER);
-        if known {
+        if known && conn.ends[side].probed_at <= now {
             return;
         }
         if conn.broken_since.is_some() {
