@@ -66,6 +66,8 @@ pub(crate) struct Surroundings {
     past: VecDeque<Period>,
     /// When each pair of nodes was cut off from each other.
     cut_at: LeanMap<(NodeId, NodeId), SimTime>,
+    /// When each node worked again after the last end of its process. `None` if it does not yet.
+    restarted: LeanMap<NodeId, Option<SimTime>>,
     /// Since when each broker is fenced.
     fenced: LeanMap<NodeId, SimTime>,
     /// When each broker last held back replication because of a throttle.
@@ -172,7 +174,20 @@ impl Surroundings {
         self.throttled_at.get(&broker).is_some_and(|at| *at >= since)
     }
 
+    pub(crate) fn process_ended(&mut self, node: NodeId) {
+        self.restarted.insert(node, None);
+    }
+
+    pub(crate) fn has_restarted_since(&self, node: NodeId, time: SimTime) -> bool {
+        self.restarted.get(&node).is_some_and(|at| *at > Some(time))
+    }
+
     pub(crate) fn change(&mut self, at: SimTime, conditions: Conditions) {
+        for node in self.now.conditions.down.difference(&conditions.down) {
+            if let Some(restarted) = self.restarted.get_mut(node) {
+                restarted.get_or_insert(at);
+            }
+        }
         self.may_elect |= self.active_controller.is_some_and(|node| conditions.down.contains(&node));
         // The longer a link was cut, the later TCP sends again what was lost.
         let ended = self.cut_at.iter().filter(|(pair, _)| !conditions.cut.contains(pair));

@@ -48,6 +48,10 @@ pub(crate) fn check(ctx: &Context, around: &Surroundings, out: &mut Findings, ex
         check_size(ctx, out, exchange, fetched);
     }
     let Some(patience) = ctx.patience else { return };
+    // A new process never got the request. After a power loss, nothing closes the client's connection.
+    if !exchange.is_answered && around.has_restarted_since(exchange.broker, exchange.began) {
+        return;
+    }
     let Some(took) = around.undisturbed(exchange.broker, exchange.began, exchange.ended) else { return };
     out.opportunity(ANSWER_IN_TIME, 1);
     let mebibytes = exchange.fetched.map_or(0.0, |fetched| fetched.bytes as f64 / f64::from(1 << 20));

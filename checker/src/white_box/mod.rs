@@ -359,6 +359,7 @@ impl WhiteBox {
         self.coordinators.node_down(at, node);
         self.queries.node_down(at, node, &mut self.partitions);
         self.deposed.node_down(node);
+        self.surroundings.process_ended(node);
         for set in &mut self.partitions.sets {
             set.node_down(node, at);
         }
