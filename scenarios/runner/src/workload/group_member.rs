@@ -248,16 +248,17 @@ impl<'a> Member<'a> {
         });
     }
 
-    /// Goes back to the committed offsets.
+    /// Goes back to the committed offsets, but not before its `own` last commit, which a deposed coordinator lacks.
     /// Returns whether the offsets were found.
-    pub(super) async fn rewind(&mut self) -> bool {
+    pub(super) async fn rewind(&mut self, own: &[broker_client::CommittedPartition]) -> bool {
         let partitions = self.consumer.assignment();
         let asked = self.scene.now();
         let Ok(found) = self.consumer.committed(&partitions).await else { return false };
         self.scene.recorder.found_offsets(self.session, asked, self.scene.now(), &found);
         for (owned, committed) in &found.offsets {
-            match committed {
-                Some(committed) => self.consumer.seek(&owned.partition, committed.offset),
+            let own = own.iter().find(|own| own.partition == owned.partition && own.topic_id == owned.topic_id);
+            match committed.iter().chain(own.map(|own| &own.committed)).map(|committed| committed.offset).max() {
+                Some(offset) => self.consumer.seek(&owned.partition, offset),
                 None => self.consumer.seek_to_beginning(&owned.partition),
             };
             self.unread.push((owned.partition.clone(), self.env.mono()));

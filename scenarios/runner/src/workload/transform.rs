@@ -108,7 +108,7 @@ impl Transformer<'_> {
                 // The offsets of a transaction that is still open would block their own lookup. `begin` ends it.
                 let Ok(empty) = producer.begin().await else { break };
                 // Read these records again, from the group's committed offsets. The group may need some time to accept new ones.
-                if empty.abort().await.is_err() || !member.rewind().await {
+                if empty.abort().await.is_err() || !member.rewind(&committed).await {
                     break;
                 }
                 self.env.sleep(PAUSE).await;
