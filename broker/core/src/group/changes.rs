@@ -58,6 +58,7 @@ impl GroupCoordinator {
                 DiffItem::Add(id, member) => self.start_session::<P>(now, name, id, member),
                 DiffItem::Update { .. } => {}
                 DiffItem::Remove(id, _) => {
+                    self.unconfirmed.remove(&(name.clone(), id.clone()));
                     self.timers.cancel(&Timer::Session(name.clone(), id.clone()));
                     self.timers.cancel(&Timer::Rebalance(name.clone(), id.clone()));
                 }

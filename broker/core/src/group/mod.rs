@@ -106,6 +106,8 @@ pub struct GroupCoordinator {
     timers: Timers<Timer>,
     /// KIP-848 groups whose epoch record has the hash of their topics as they are now.
     has_current_metadata: LeanSet<GroupId>,
+    /// Their members that have got new partitions, and have not reported them yet.
+    unconfirmed: LeanSet<(GroupId, broker_types::MemberId)>,
     /// The offset in the metadata log at which the newest topic was created, or a later one.
     topics_created_at: i64,
     /// Regular expressions that are still being matched, in the order of their next turns.
@@ -141,6 +143,7 @@ impl GroupCoordinator {
             resolutions: VecDeque::new(),
             jobs: LeanMap::new(),
             streams: LeanMap::new(),
+            unconfirmed: LeanSet::new(),
         }
     }
 }

@@ -4,9 +4,9 @@ use broker_types::ErrorCode;
 use checker::{Facts, Reason, Symptom};
 use reports::{NO_EXCEPTION, NO_NODE_FAILURE};
 use scenarios_runner::cluster::derived::signs::{
-    ANSWERED_BEFORE_COMMIT, CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY, LEADS_AFTER_REMOVAL,
-    MARKERS_BEFORE_REGISTRATION, METADATA_WITH_HOLE, OPENED_WITH_HOLE, OPENED_WITHOUT_SYNC, REMOVED_BUT_ELIGIBLE,
-    RETURNED_AS_ELIGIBLE, SHARE_FETCH_THROTTLED, SHRUNK_BY_OLD_MINIMUM, SINGLE_VOTER_LOST_BATCH,
+    ANSWERED_BEFORE_COMMIT, ASSIGNED_TO_LATE_HEARTBEAT, CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY,
+    LEADS_AFTER_REMOVAL, MARKERS_BEFORE_REGISTRATION, METADATA_WITH_HOLE, OPENED_WITH_HOLE, OPENED_WITHOUT_SYNC,
+    REMOVED_BUT_ELIGIBLE, RETURNED_AS_ELIGIBLE, SHARE_FETCH_THROTTLED, SHRUNK_BY_OLD_MINIMUM, SINGLE_VOTER_LOST_BATCH,
     STARTED_AFTER_NAMESAKE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, VOTERS_AT_TRUNCATED_OFFSET, WROTE_UNREGISTERED,
 };
 
@@ -392,6 +392,15 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &["canaries"],
         effects: Some(&[]),
         sign: Sign::Derived(TASKS_NOT_REPEATED),
+        scope: BugScope::Partition,
+    },
+    Bug {
+        name: "late-heartbeat-takes-assignment",
+        title: "a late heartbeat gets a member's new partitions, and the coordinator never repeats them",
+        fixed_in: &[],
+        checks: &["canaries"],
+        effects: Some(&[]),
+        sign: Sign::Derived(ASSIGNED_TO_LATE_HEARTBEAT),
         scope: BugScope::Partition,
     },
     Bug {

@@ -125,7 +125,19 @@ impl GroupCoordinator {
         let is_full = body.rebalance_timeout.is_some()
             && (body.subscribed_topics.is_some() || body.subscribed_regex.is_some())
             && body.owned.is_some();
-        let assignment = (joins || is_full || assigned != before)
+
+        // A late copy of an earlier heartbeat can get the new partitions, on a connection that the member has closed. If the epoch
+        // stays, nothing else would show the member what it has missed. Kafka does not repeat them.
+        let key = (body.group.clone(), id.clone());
+        let keeps_epoch =
+            self.consumer_group(&body.group).map(|group| group.member_epoch(id)) == Some(draft.group.member_epoch(id));
+        if owned.as_ref() == Some(&assigned) {
+            self.unconfirmed.remove(&key);
+        } else if keeps_epoch && assigned.iter().any(|partition| !before.contains(partition)) {
+            self.unconfirmed.insert(key.clone());
+        }
+
+        let assignment = (joins || is_full || assigned != before || self.unconfirmed.contains(&key))
             .then(|| ConsumerGroupAssignment { partitions: by_topic(&assigned) });
         let member_epoch = draft.group.member_epoch(id);
         let member = draft.group.members[id].clone();

@@ -23,6 +23,8 @@ pub(super) struct Coordinators {
     /// The committed records of each partition, and up to where they were read.
     committed: LeanMap<TopicIdPartition, (CoordinatorLog, Offset)>,
     serving: LeanMap<Key, Serving>,
+    /// When each member sent the newest of its answered heartbeats.
+    pub(super) heartbeats: LeanMap<broker_types::MemberId, sim::SimTime>,
 }
 
 /// A coordinator that a probe has reported as loaded.

@@ -31,7 +31,17 @@ const WRITING: &[ApiKey] = &[
 /// Whether facts are derived from the content of these requests.
 pub(in crate::cluster) fn is_evidence(api: ApiKey) -> bool {
     use ApiKey::{AlterPartition, DeleteRecords, Fetch, Produce, ShareFetch, StreamsGroupHeartbeat, Vote};
-    matches!(api, Produce | Fetch | ShareFetch | StreamsGroupHeartbeat | DeleteRecords | Vote | AlterPartition)
+    matches!(
+        api,
+        Produce
+            | Fetch
+            | ShareFetch
+            | StreamsGroupHeartbeat
+            | DeleteRecords
+            | Vote
+            | AlterPartition
+            | ApiKey::ConsumerGroupHeartbeat
+    )
 }
 
 fn is_from_replica(request: &FetchRequest) -> bool {
@@ -90,6 +100,14 @@ impl Deriver {
                 if body.error.is_none() && body.active.is_none() =>
             {
                 self.answered_without_tasks(server, beat)
+            }
+            (Request::ConsumerGroupHeartbeat(beat), Some(Response::ConsumerGroupHeartbeat(body))) => {
+                let latest = self.coordinators.heartbeats.entry(beat.member.clone()).or_insert(message.call.sent);
+                *latest = message.call.sent.max(*latest);
+                let is_lost = message.call.sent < *latest && !body.assignment.0?.partitions.is_empty();
+                is_lost.then(|| {
+                    self.note_sign_in(super::signs::ASSIGNED_TO_LATE_HEARTBEAT, server, beat.group.to_string());
+                })
             }
             (_, Some(_)) => None,
             (_, None) => self.cannot_read(server, message.call.api),

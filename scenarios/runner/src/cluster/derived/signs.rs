@@ -10,6 +10,7 @@ pub type Signs = BTreeMap<(&'static str, NodeId, String), Duration>;
 pub const WROTE_UNREGISTERED: &str = "a process wrote in a leader epoch for which it was not elected";
 pub const UNEVEN_REPLICAS: &str = "a partition lacked a member, and had not as many replicas as partition 0";
 pub const OPENED_WITH_HOLE: &str = "a log lacked offsets between two segments that no cleaner had removed";
+pub const ASSIGNED_TO_LATE_HEARTBEAT: &str = "a heartbeat that a later one had overtaken was answered with partitions";
 pub const TASKS_NOT_REPEATED: &str = "a member of a streams group lacked tasks, and the response did not name them";
 pub const CLEARED_WHILE_OFFLINE: &str = "a partition without a leader lost its eligible leaders";
 pub const REMOVED_BUT_ELIGIBLE: &str = "a partition had no leader, and none of its eligible leaders was a replica";
