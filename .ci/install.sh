@@ -57,6 +57,7 @@ for part in "$@"; do
       python3 -m venv venv
       venv/bin/pip install -q --no-index --disable-pip-version-check "$CARGO_TARGET_DIR"/dist/*.whl
       use "$work/venv/bin"
+      cmp "$work"/{venv,kafka-trial-*}/share/kafka-trial/*/agent.jar
       # The manual's program and the example test, as a user of the wheel runs them.
       venv/bin/pip install -q --disable-pip-version-check pytest confluent-kafka 'psycopg[binary]'
       mkdir own

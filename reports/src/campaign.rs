@@ -311,7 +311,6 @@ pub(crate) fn result(report: &CampaignReport) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::github::SUMMARY_BYTES;
     use super::*;
 
     fn failure(number: usize, count: u64) -> FailureReport {

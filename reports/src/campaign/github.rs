@@ -7,7 +7,7 @@ use std::fmt::Write;
 /// The most annotations that one campaign adds to a pull request.
 const ANNOTATIONS: usize = 3;
 /// GitHub refuses larger summaries.
-pub(super) const SUMMARY_BYTES: usize = 64_000;
+const SUMMARY_BYTES: usize = 64_000;
 
 /// Workflow commands of GitHub Actions: one annotation for each of the first failures, and one for what the campaign lacks.
 #[must_use]

@@ -26,8 +26,8 @@ const LOCK: Timer = timer("lock", "share.record.lock.duration.ms", 4000, 30_000)
 const LINGER: Timer = timer("linger", "linger.ms", 0, 5);
 pub(super) const REBALANCE_DELAY: Timer =
     timer("group.initial.rebalance.delay.ms", "group.initial.rebalance.delay.ms", 0, 3000);
-/// Linux gives up after 15 retransmissions (`tcp_retries2`).
-const TCP: Timer = timer("tcp-timeout", "tcp-timeout", 20_000, 924_600);
+/// Linux gives up after 15 retransmissions (`tcp_retries2`), which take about 15 minutes.
+const TCP: Timer = timer("tcp-timeout", "tcp-timeout", 20_000, 900_000);
 
 impl Timer {
     pub(super) fn default(&self, preset: Preset) -> SimDuration {

@@ -90,3 +90,19 @@ def test_a_hunt_finds_a_race_only_with_the_agent_and_names_its_line(tmp_path, ra
     line = 1 + (PROGRAMS / "Races.java").read_text().split("COUNT.set")[0].count("\n")
     code, report, _ = trial(tmp_path, *hunt, "--", *races, "count")
     assert code == 10 and f"delays at Races:{line}." in report["failures"][0]["witness"]["why"], report["failures"]
+
+
+def test_a_hunt_without_the_agent_says_what_it_has_not_searched(tmp_path, races):
+    _, report, _ = trial(tmp_path, "hunt", "--simulated", "--runs", 1, "--no-agent", "--", *races, "count")
+    assert [one["kind"] for one in report["assumptions"] if not one["is_minor"]] == ["not-searched"]
+
+
+@pytest.mark.long
+def test_virtual_threads_are_named_as_not_judged(tmp_path):
+    if subprocess.run(["javac", "--release", "21", "-d", tmp_path, PROGRAMS / "Virtual.java"], check=False).returncode:
+        pytest.skip("virtual threads need Java 21")
+    step = 'step = [{ at = "0s", slow-command = { delays = "20ms", one-in = 1 } }]'
+    (tmp_path / "slow.toml").write_text(f'name = "slow"\n{step}\n')
+    for threads in ["virtual", "platform"]:
+        _, report, _ = trial(tmp_path, "run", "slow.toml", "--seed", 1, "--no-files", "--", "java", "Virtual", threads, "locks")
+        assert any("virtual threads" in one["text"] for one in report["assumptions"]) == (threads == "virtual")

@@ -7,14 +7,14 @@ use std::os::unix::fs::PermissionsExt;
 /// An empty zip file.
 const JAR: &str = "PK\x05\x06\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0";
 
-fn file(user: &User, name: &str, text: &str) {
+pub fn file(user: &User, name: &str, text: &str) {
     let path = user.0.path().join(name);
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     fs::write(&path, text).unwrap();
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-fn java(user: &User, version: &str) {
+pub fn java(user: &User, version: &str) {
     let home = user.0.path().display();
     let script = format!(
         "#!/bin/sh\necho '  java.home = {home}\n  java.version = {version}\nError: no class' >&2; [ $2 = -version ]"

@@ -17,7 +17,7 @@ services:
       <<: *broker
       KAFKA_NODE_ID: 2
   controller:
-    image: bitnami/kafka
+    image: bitnami/kafka:4.0
     environment:
       - KAFKA_CFG_PROCESS_ROLES=controller
       - KAFKA_CFG_BROKER_SESSION_TIMEOUT_MS=6000

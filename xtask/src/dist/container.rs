@@ -26,6 +26,7 @@ const DOCKERFILE_JAVA: &str = "\
 ARG BASE=docker.io/library/debian:bookworm-slim
 FROM $BASE
 RUN apt-get update && apt-get install -y --no-install-recommends openjdk-17-jdk-headless maven && rm -rf /var/lib/apt/lists
+COPY share/ /usr/local/share/
 COPY bin/ /usr/local/bin/
 WORKDIR /trial
 CMD [\"trial\", \"-h\"]

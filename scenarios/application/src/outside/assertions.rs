@@ -200,7 +200,7 @@ mod tests {
         let text = line("a", "always", [true; 3]);
         assert!(judged(&[(1, &text[..9]), (2, &text), (1, &text[9..]), (2, &text[..9])]).gaps.is_empty());
         let many: String = (0..=MAX_IDS).map(|id| line(&id.to_string(), "always", [true; 3])).collect();
-        for bad in ["no\n".to_owned(), text.replace("always", "often"), " ".repeat(MAX_LINE_BYTES + 1), many] {
+        for bad in ["no\n".to_owned(), text.replace("always", "often"), " ".repeat(MAX_ASSERTION_BYTES + 1), many] {
             assert_eq!(judged(&[(1, &bad)]).gaps.len(), 1);
         }
     }

@@ -1,7 +1,7 @@
 //! `--baseline` and `--accept`.
 
-use super::settings::{read_file, refuse, software_of};
 use super::INVALID_FILE;
+use super::settings::{read_file, refuse, software_of};
 use crate::cli::{BrokerArgs, GateArgs};
 use scenarios_file::Tuning;
 use scenarios_search::explore::gate::{Accepted, Gate};

@@ -31,9 +31,9 @@ fn each_format_gives_the_same_settings_however_it_was_saved() {
 }
 
 #[test]
-fn a_listed_default_replaces_the_scenarios_own_value() {
-    for text in [DESCRIBED, LOGGED] {
-        assert!(applied(text, "cluster.config.default.replication.factor = 3", None).unwrap().contains("factor=1"));
+fn a_listed_or_omitted_default_replaces_the_scenarios_own_value() {
+    for text in [DESCRIBED, LOGGED, COMPOSE, STRIMZI] {
+        assert!(!applied(text, "cluster.config.default.replication.factor = 3", None).unwrap().contains("factor"));
     }
 }
 
@@ -78,4 +78,28 @@ fn a_file_that_cannot_be_read_whole_is_refused_without_its_secrets() {
         let error = applied(&text, "", None).unwrap_err();
         assert!(error.contains(why), "{why}: {error}");
     }
+}
+
+#[test]
+fn each_image_has_its_own_prefix_and_defaults() {
+    let single = "offsets.topic.replication.factor=1";
+    for (image, variables, setting, is_applied) in [
+        ("apache/kafka:4.3.1", "", single, true),
+        ("apache/kafka:4.3.1", "KAFKA_NODE_ID: 1", single, false),
+        ("mirror:5000/apache/kafka", "KAFKA_CFG_NUM_PARTITIONS: 7", "num.partitions=7", false),
+        ("confluentinc/cp-kafka:7.6.0", "KAFKA_NUM_PARTITIONS: 7", "num.partitions=7", true),
+        ("confluentinc/confluent-local", "KAFKA_NODE_ID: 1", "rebalance.delay.ms=0", true),
+        ("docker.io/bitnami/kafka:3.9", "KAFKA_CFG_NODE_ID: 1", single, true),
+        ("bitnami/kafka", "KAFKA_NUM_PARTITIONS: 7, KAFKA_CFG_NUM_PARTITIONS: 2", "num.partitions=7", true),
+        ("bitnami/kafka", "KAFKA_MAX_MESSAGE_BYTES: 7000", "message.max.bytes=7000", true),
+    ] {
+        let text = format!("services:\n  a:\n    image: '{image}'\n    environment: {{ {variables} }}");
+        assert_eq!(applied(&text, "", None).unwrap().contains(setting), is_applied, "{text}");
+    }
+}
+
+#[test]
+fn since_kafka_4_1_the_controllers_decide_the_minimum() {
+    let newer = COMPOSE.replace("bitnami/kafka:4.0", "bitnami/kafka:4.1");
+    assert!(applied(newer, "", None).unwrap().ends_with("min.insync.replicas=1"));
 }

@@ -29,10 +29,21 @@ pub(super) fn apply(scenario: &mut Scenario, kept: &Config) {
     scenario.adopt_cluster(kept);
 }
 
+fn has_tiered_topic(scenario: &Scenario) -> bool {
+    let is_tiered = |config: &Config| config.contains_key("remote.storage.enable");
+    scenario.topics.iter().any(|topic| is_tiered(&topic.config))
+        || scenario.actions().any(|action| match action {
+            Action::AlterConfig(change) => is_tiered(&change.config),
+            Action::CreateTopic(topic) => is_tiered(&topic.config),
+            _ => false,
+        })
+}
+
 /// Whether a draw still has the settings, and can run with them.
 pub(super) fn fits(scenario: &Scenario, kept: &Config) -> bool {
     kept.is_empty()
         || kept.iter().all(|(key, value)| scenario.cluster.config.get(key) == Some(value))
+            && (scenario.cluster.has_store() || !has_tiered_topic(scenario))
             && settings::can_run(scenario)
             && scenario.to_toml().parse::<Scenario>().is_ok()
 }
