@@ -3,7 +3,6 @@
 use scenarios_program::shell::{program, quote_path};
 use scenarios_spec::{ClientSpec, RunSpec};
 use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
 
 /// The chance that all seeds pass although nothing was fixed.
 const CHANCE: f64 = 0.01;
@@ -23,8 +22,8 @@ fn enough_seeds(failed: u64, runs: u64) -> u64 {
 /// A campaign that tries the faults of a failed run with other seeds.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FixTest {
-    pub(crate) scenario: PathBuf,
-    /// Quoted for a shell.
+    /// Quoted for a shell, like the arguments.
+    pub(crate) scenario: String,
     arguments: String,
 }
 
@@ -40,13 +39,24 @@ impl FixTest {
         if !has_guests || is_of_one_seed || spec.from_wire || spec.bug.is_some() {
             return None;
         }
-        Some(FixTest { scenario: spec.named.clone().into(), arguments: spec.arguments_after_seed() })
+        Some(FixTest { scenario: quote_path(&spec.named), arguments: spec.arguments_after_seed() })
+    }
+
+    /// The shards of releases up to 0.3.0 have only the command of the run.
+    pub(crate) fn of_older_shard(command: &str, seed: &str) -> Option<Self> {
+        let (start, arguments) = command.split_once(&format!(" --seed {seed}"))?;
+        let (_, scenario) = start.split_once(" run ").filter(|_| !start.starts_with(scenarios_spec::MUSEUM))?;
+        let has = |flag| arguments.split(' ').take_while(|word| *word != "--").any(|word| word == flag);
+
+        let has_guests = arguments.contains(" -- ") || has("--system") || has("--kafka");
+        let is_of_one_seed = scenario == crate::swarm::NAME || has("--crash-point") || has("--from-wire");
+        (has_guests && !is_of_one_seed).then(|| FixTest { scenario: scenario.into(), arguments: arguments.into() })
     }
 
     /// Its command, with enough seeds for a failure that `failed` of `runs` have had.
     pub fn line(&self, failed: u64, runs: u64) -> String {
         let seeds = enough_seeds(failed, runs);
-        format!("{} explore {} --seeds {seeds}{}", program(), quote_path(&self.scenario), self.arguments)
+        format!("{} explore {} --seeds {seeds}{}", program(), self.scenario, self.arguments)
     }
 }
 
@@ -66,7 +76,7 @@ mod tests {
 
     #[test]
     fn the_line_keeps_a_name_that_looks_like_a_command() {
-        let test = FixTest { scenario: "a run --seed 7.toml".into(), arguments: " -- go run . --until".to_owned() };
+        let test = FixTest { scenario: quote_path("a run --seed 7.toml"), arguments: " -- go run . --until".to_owned() };
         assert!(test.line(4, 30).ends_with(" explore 'a run --seed 7.toml' --seeds 44 -- go run . --until"));
     }
 }

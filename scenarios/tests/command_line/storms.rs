@@ -42,3 +42,10 @@ fn a_run_that_ends_early_still_finds_a_lost_record() {
     );
     user.sees("run loss.toml --seed 1", 10, &["lost"]);
 }
+
+#[test]
+fn the_shards_of_storms_merge() {
+    let user = User::new();
+    user.sees("explore --storms --campaign 979 --seeds 5 --out all", 0, &[]);
+    user.sees("merge all", 0, &["5 runs"]);
+}

@@ -134,6 +134,11 @@ pub struct Identity {
 }
 
 impl Identity {
+    pub(super) fn seed_of(&self, k: u64) -> u64 {
+        let seed = self.seed.unwrap_or(seed_of(self.campaign, k / self.compared.len().max(1) as u64));
+        if self.has_only_storms { next_storm(seed, k) } else { seed }
+    }
+
     /// The number of runs in this shard.
     pub fn own_runs(&self) -> Option<u64> {
         let (shard, of) = self.shard;
@@ -206,13 +211,17 @@ impl Plan {
     pub fn run(&self, k: u64) -> (&Named, u64) {
         let at = usize::try_from(k % self.scenarios.len() as u64).unwrap_or(0);
         let named = &self.scenarios[at];
-        let mut seed = self.seed.unwrap_or(seed_of(self.campaign, k / self.settings.len().max(1) as u64));
-        // The seed alone must draw the storm again.
-        while named.has_only_storms() && !swarm::storm::is_drawn(seed) {
-            seed = seed_of(seed, k);
-        }
-        (named, seed)
+        let seed = self.seed.unwrap_or(seed_of(self.campaign, k / self.settings.len().max(1) as u64));
+        (named, if named.has_only_storms() { next_storm(seed, k) } else { seed })
     }
+}
+
+/// The seed alone must draw the storm again.
+fn next_storm(mut seed: u64, k: u64) -> u64 {
+    while !swarm::storm::is_drawn(seed) {
+        seed = seed_of(seed, k);
+    }
+    seed
 }
 
 /// The names of scenarios, one of each folder in turn, so that a short campaign reaches all families.

@@ -1,6 +1,7 @@
 //! The reduced run that a hunt shows in place of the one that has failed.
 
 use super::{Failure, Witness};
+use crate::fixes::FixTest;
 use scenarios_program::shell::quote_path;
 use scenarios_spec::RunSpec;
 use scenarios_spec::folder::SCENARIO;
@@ -22,6 +23,8 @@ pub struct Reduction {
     pub command: (String, String),
     /// See [`Witness::rate`].
     pub(crate) rate: Value,
+    #[serde(default)]
+    pub(crate) fix_test: Option<FixTest>,
 }
 
 impl Reduction {
@@ -37,6 +40,7 @@ impl Reduction {
             story: witness.story.clone(),
             command: spec.command_around_name(),
             rate: Value::Null,
+            fix_test: FixTest::of(spec).filter(|_| witness.fix_test.is_some()),
         }
     }
 
@@ -49,8 +53,9 @@ impl Reduction {
         let (before, after) = self.command;
         let file = dir.join(witness.folder()).join(SCENARIO);
         witness.reproduce = format!("{before}{}{after}", quote_path(&file));
+        witness.fix_test = self.fix_test;
         if let Some(test) = &mut witness.fix_test {
-            test.scenario = file;
+            test.scenario = quote_path(&file);
         }
     }
 }

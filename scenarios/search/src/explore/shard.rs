@@ -3,6 +3,7 @@
 //! A file without the last line belongs to a job that still runs or was ended early. The same `explore` continues it.
 
 use super::{Identity, Plan, Record, Reduction};
+use crate::fixes::FixTest;
 use serde::{Deserialize, Serialize};
 use std::fs::{File, TryLockError};
 use std::io::{self, BufRead, BufReader, Error, Read, Write};
@@ -21,6 +22,9 @@ pub struct Header {
     pub plan: Identity,
     /// The hash of the scenarios with their settings, and of the command with its options.
     digest: String,
+    /// False in releases up to 0.3.0.
+    #[serde(default)]
+    has_fix_tests: bool,
 }
 
 impl Header {
@@ -33,6 +37,7 @@ impl Header {
             build: scenarios_program::version::build()?,
             plan: plan.identity(),
             digest,
+            has_fix_tests: true,
         })
     }
 
@@ -46,6 +51,7 @@ impl Header {
                 ("--campaign", format!("{:016x}", plan.campaign)),
                 ("the number of shards", plan.shard.1.to_string()),
                 ("the hash of scenarios and settings", digest.clone()),
+                ("--storms", plan.has_only_storms.to_string()),
                 ("--seeds", plan.runs.map_or_else(|| "none".to_owned(), |runs| runs.to_string())),
                 ("--bug", plan.bug.clone().unwrap_or_else(|| "none".to_owned())),
             ]
@@ -54,20 +60,31 @@ impl Header {
         Some(format!("{what} differs ({ours} and {theirs})"))
     }
 
-    /// Up to 7e3fd76, only the command of a run had its crash point.
+    /// Adds what older shards have only in the command of a run.
     fn upgrade(&self, mut record: Record) -> Record {
         if self.plan.seed.is_some() && record.crash_point.is_none() {
             let mut words = record.reproduce.split(' ').skip_while(|word| *word != "--crash-point");
             record.crash_point = words.nth(1).and_then(|nth| nth.parse().ok());
         }
+        if !self.has_fix_tests && record.problem.is_some() && !record.is(checker::Verdict::Inconclusive) {
+            record.fix_test = FixTest::of_older_shard(&record.reproduce, &record.seed);
+        }
         record
     }
 
+    fn upgrade_reduction(&self, mut reduction: Reduction) -> Reduction {
+        if !self.has_fix_tests {
+            let (before, after) = &reduction.command;
+            reduction.fix_test = FixTest::of_older_shard(&format!("{before}file{after}"), &reduction.seed);
+        }
+        reduction
+    }
+
     fn owns(&self, record: &Record) -> bool {
-        let Identity { campaign, runs, shard: (shard, of), .. } = self.plan;
+        let Identity { runs, shard: (shard, of), .. } = self.plan;
         (record.k % of == shard || record.k == 0 && self.plan.is_hunt)
             && runs.is_none_or(|runs| record.k < runs)
-            && record.seed == format!("{:016x}", self.plan.seed.unwrap_or(super::seed_of(campaign, record.k / self.plan.compared.len().max(1) as u64)))
+            && record.seed == format!("{:016x}", self.plan.seed_of(record.k))
             // The name becomes part of a path.
             && !record.scenario.contains('/')
     }
@@ -148,7 +165,7 @@ impl Reader {
                     take(self.header.upgrade(*record), xxh3_64(&line));
                 }
                 Ok(Line::Run(_)) => return damaged("has a run of another shard"),
-                Ok(Line::Reduced(reduction)) => self.reductions.push(*reduction),
+                Ok(Line::Reduced(reduction)) => self.reductions.push(self.header.upgrade_reduction(*reduction)),
                 Ok(Line::End(sum)) if sum == format!("{:016x}", self.checksum) && self.file.fill_buf()?.is_empty() => {
                     return Ok(End::Finished);
                 }

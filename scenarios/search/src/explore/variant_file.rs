@@ -23,7 +23,7 @@ impl Record {
             let file = VariantFile::path(out, &self.seed);
             self.reproduce = format!("{before}{}{after}", quote_path(&file));
             if let Some(test) = &mut self.fix_test {
-                test.scenario = file;
+                test.scenario = quote_path(&file);
             }
         }
     }
