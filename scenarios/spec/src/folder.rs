@@ -45,6 +45,9 @@ pub struct StoredSpec {
     pub clients: StoredClients,
     pub derives_facts: bool,
     pub from_wire: bool,
+    /// A replay has the same assumptions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub given: Option<scenarios_file::Given>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -73,6 +76,7 @@ impl StoredSpec {
             clients,
             derives_facts: has_flag("--derive-facts"),
             from_wire: clients == StoredClients::Workloads && has_flag("--from-wire"),
+            given: None,
         }
     }
 }
@@ -103,6 +107,7 @@ impl RunSpec {
             },
             derives_facts: software.is_derived && software.apache.is_none(),
             from_wire: *from_wire,
+            given: Some(self.scenario.cluster.given.clone()).filter(|given| *given != Default::default()),
         }
     }
 

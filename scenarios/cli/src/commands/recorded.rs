@@ -182,6 +182,7 @@ impl Recorded {
         }
         let in_catalog = scenarios_file::find(&scenario.name).filter(|found| found.scenario == scenario);
         scenario.cluster.software.is_derived = stored.derives_facts;
+        scenario.cluster.given = stored.given.unwrap_or_default();
 
         let named = match clients {
             ClientSpec::Recorded(_) => folder.path.to_string_lossy().into_owned(),
