@@ -8,6 +8,10 @@ use toml::{Table, Value};
 fn typed(key: &str, text: &str) -> Value {
     match (text.parse::<i64>(), text.to_ascii_lowercase().parse::<bool>()) {
         _ if key == "client.rack" => text.into(),
+        // Kafka Streams sets the largest integer. No run lasts as long as our largest time either.
+        (Ok(ms), _) if key == "delivery.timeout.ms" && ms == i64::from(i32::MAX) => {
+            super::SimDuration::MAX.to_string().into()
+        }
         (Ok(ms), _) if key.ends_with(".ms") => format!("{ms}ms").into(),
         (Ok(number), _) => number.into(),
         (_, Ok(is_on)) if key == "enable.auto.commit" => if is_on { "auto" } else { "after-processing" }.into(),
