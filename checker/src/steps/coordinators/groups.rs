@@ -88,14 +88,17 @@ impl Group {
         }
         self.members.keys().chain(replay.members.keys()).find_map(|id| {
             let [loaded, replayed] = [self, replay].map(|group| match group.members.get(id) {
-                None => format!("no member {id} in group {name}", name = cite::group(name)),
+                None => format!("no member {id} in group {name}"),
                 // Its assignment has names of topics. Their ids depend on the metadata at the time.
                 Some(member) if group.is_classic || group.has_tasks => {
-                    format!("member {id} of group {name} in generation {}", member.epoch, name = cite::group(name))
+                    format!("member {id} of group {name} in generation {}", member.epoch)
                 }
                 Some(member) => member.to_string(),
             });
-            (loaded != replayed).then_some([loaded, replayed])
+            (loaded != replayed).then(|| {
+                cite::group(name);
+                [loaded, replayed]
+            })
         })
     }
 
