@@ -101,7 +101,7 @@ fn a_failed_download_says_why_and_leaves_nothing_in_the_cache() {
     refuses(&user, "4.3.1", "needs Maven; install `mvn`");
     for (script, phrase) in [
         ("echo '[ERROR] Could not find artifact org.apache.kafka:x'; exit 1", "Maven has no Apache Kafka 4.3.1"),
-        ("echo '[ERROR] Premature end'; exit 1", "try again, or unpack a distribution"),
+        ("echo '[ERROR] Unknown lifecycle'; exit 1", "Maven says: Unknown lifecycle"),
         ("echo PK > kafka_2.13-4.3.1.jar", "is cut off"),
     ] {
         file(&user, "bin/mvn", &format!("#!/bin/sh\n{script}"));

@@ -52,6 +52,9 @@ fn a_draw_has_no_setting_that_the_cluster_lacks() {
 #[test]
 fn a_limit_that_needs_a_short_default_passes_only_if_the_file_has_that_value() {
     let user = User::new();
+    // A worker gets the scenario as text.
+    user.sees("-q explore killed-consumer.toml --seeds 1 --campaign 1", 11, &[]);
+
     for (file, values, old, new) in [
         (
             "killed-consumer.toml",
@@ -63,8 +66,6 @@ fn a_limit_that_needs_a_short_default_passes_only_if_the_file_has_that_value() {
     ] {
         let run = format!("run {file} --seed 1 --no-files");
         user.sees(&run, 11, &[values, "With production's, the scenario limits"]);
-        // A worker gets the scenario as text.
-        user.sees(&format!("-q explore {file} --seeds 1 --campaign 1"), 11, &[]);
 
         user.write("real.toml", &format!("defaults = 'production'\n{}", user.read(file)));
         user.sees("run real.toml --seed 1 --no-files", 10, &["limits"]);
@@ -93,7 +94,7 @@ fn the_settings_of_real_clients_fit() {
 
     let text = user.read("out/scenario.toml");
     for field in
-        ["delivery-timeout = \"5m", "batch-bytes = \"64KiB", "heartbeat-interval = \"1s", "protocol = \"cooperative"]
+        ["delivery-timeout = \"300s", "batch-bytes = \"64KiB", "heartbeat-interval = \"1s", "protocol = \"cooperative"]
     {
         assert!(text.contains(field), "{field}: {text}");
     }

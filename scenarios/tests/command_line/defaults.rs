@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// The default of the Java client's setting that a field stands for.
 const REAL: &str = "acks=all idempotence=true linger=5ms compression=none max-in-flight=5 isolation=read_uncommitted \
-    protocol=classic commit=auto static-members=false session-timeout=45s max-poll-interval=5m timeout=1m \
+    protocol=classic commit=auto static-members=false session-timeout=45s max-poll-interval=300s timeout=60s \
     transaction-version=2 lock=30s record-limit=false";
 /// These describe the traffic, which production has no default for.
 const OF_TRAFFIC: &str = "topic topics from to group members clients rate keys tombstones value-bytes processing \

@@ -106,7 +106,7 @@ fn a_schema_rejects_missing_and_unknown_keys() {
         .as_object()
         .expect("an object")
         .keys()
-        .filter(|key| !["commit", "allowed", "application", "account"].contains(&key.as_str()))
+        .filter(|key| !["commit", "allowed", "application", "account", "assumptions"].contains(&key.as_str()))
     {
         let mut less = run.clone();
         less.as_object_mut().expect("an object").remove(key);

@@ -37,7 +37,7 @@ fn an_inherited_password_is_in_no_folder_shard_or_bundle_and_the_run_repeats() {
     assert!(with_secret(&user, &format!("run one.toml --seed 1 --out all/red {app}"), 10).contains("denied for ***"));
     with_secret(&user, "pack all/red --out all/red.tar", 0);
     with_secret(&user, &format!("replay --bundle all/red.tar {app}"), 10);
-    with_secret(&user, &format!("replay all/red --output --calls --out all/again {app}"), 10);
+    with_secret(&user, &format!("replay all/red --output all/output --calls all/calls {app}"), 10);
     with_secret(
         &user,
         &format!("explore one.toml --seeds 1 --no-shrink --shard 0/1 --format junit --out all/shard {app}"),

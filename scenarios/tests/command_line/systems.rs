@@ -97,15 +97,15 @@ fn renaming_a_service_to_one_of_our_words_changes_only_its_name() {
         ))?;
         user.edit("shop.toml", "db", name);
         user.edit("app.sh", "db", name);
-        let run = user.json(RUN);
-        let entries = run["account"]["entries"].as_array().or(run["account"].as_array()).unwrap().iter();
-        let entries = entries.map(|entry| [&entry["kind"], &entry["amount"]].map(Clone::clone));
-        Some((run["verdict"].clone(), Vec::from_iter(entries)))
+        let text = user.sees(&format!("{RUN} --no-files"), 0, &[]);
+        let (story, _) = text.split_once("Run again").unwrap();
+        // The name of a host also decides its random delays.
+        Some(story.replace(|letter: char| letter.is_ascii_digit(), ""))
     };
 
     let Some(plain) = result("rrrrr") else { return };
-    assert!(!plain.1.is_empty(), "{plain:?}");
-    for name in ["group", "topic", "of-at"] {
-        assert_eq!(result(name).unwrap(), plain, "{name}");
+    assert!(plain.contains("rrrrr"), "{plain}");
+    for name in ["topic", "reads", "of-at"] {
+        assert_eq!(result(name).unwrap(), plain.replace("rrrrr", name));
     }
 }

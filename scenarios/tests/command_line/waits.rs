@@ -19,7 +19,7 @@ fn a_reader_without_a_group_has_its_wait_on_the_first_screen_and_can_limit_it() 
 #[test]
 fn a_group_waits_for_the_session_of_its_killed_member() {
     let phrases = ["waited for the end of its session", "(session.timeout.ms)", "for its commit"];
-    User::new().sees("run killed-consumer.toml --seed 1", 0, &phrases);
+    User::new().sees("run killed-consumer.toml --seed 1 --set session.timeout.ms=10000", 0, &phrases);
 }
 
 #[test]

@@ -61,7 +61,7 @@ fn the_first_member_of_the_new_protocol_upgrades_the_group_and_takes_its_share()
     assert_eq!(bench.heartbeat(&y, None, 3), 27, "now there is something for it");
     assert_eq!(bench.join(&y, None, "").unwrap().generation, 3);
     assert_eq!(bench.sync(&y, 3, &[]), "t1");
-    assert_eq!(bench.k("b", 2), "3 -");
+    assert_eq!(bench.k("b", 2), "3 [t2-3]", "it has not reported them yet");
     assert_eq!(bench.state(), GroupState::Stable);
 }
 
