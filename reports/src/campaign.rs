@@ -269,8 +269,7 @@ pub fn text(report: &CampaignReport) -> String {
     text += &crate::assumptions::text(&report.assumptions, Some("--format json"), 0);
     text += &accounts::text(report);
     text.extend((report.drawn > 0).then(|| swarm_text(report)));
-    text.extend(report.kinds.iter().map(crate::kinds::KindReport::text));
-    text
+    text + &crate::kinds::text(&report.kinds)
 }
 
 fn swarm_text(report: &CampaignReport) -> String {

@@ -60,6 +60,8 @@ pub struct KindReport {
     #[serde(flatten)]
     pub decision: Decision,
     pub reproduce: String,
+    /// For an old kind: its rate has risen by fewer percentage points than this, with a confidence of 95 %.
+    pub excluded_increase: Option<u64>,
 }
 
 impl KindReport {
@@ -72,7 +74,9 @@ impl KindReport {
         } else {
             String::new()
         };
-        (rates + note).trim_end().to_owned()
+        let excluded =
+            self.excluded_increase.map(|points| format!("That excludes an increase by {points} percentage points. "));
+        (rates + &excluded.unwrap_or_default() + note).trim_end().to_owned()
     }
 
     pub(crate) fn heading(&self) -> String {
@@ -82,6 +86,14 @@ impl KindReport {
     pub(crate) fn text(&self) -> String {
         format!("{}\n{}\n      {}\n", self.heading(), wrapped(&self.evidence(), 6), self.reproduce)
     }
+}
+
+/// The most kinds that a terminal describes.
+const DESCRIBED: usize = 5;
+
+pub(crate) fn text(kinds: &[KindReport]) -> String {
+    let described = kinds.iter().take(DESCRIBED).map(KindReport::text);
+    described.chain(kinds.iter().skip(DESCRIBED).map(|kind| kind.heading() + "\n")).collect()
 }
 
 fn is_kafkas(topic: &str) -> bool {
@@ -132,30 +144,34 @@ fn symptom(report: &RunReport, violation: &Violation) -> String {
     parts.collect::<Vec<_>>().join(", ")
 }
 
+/// Each violation with its kind, and whether that name points to one cause in any scenario.
+fn classified(report: &RunReport) -> impl DoubleEndedIterator<Item = (&Violation, String, bool)> {
+    let known = report.timeline.kafka.as_ref().map(|kafka| &kafka.known_violations[..]).unwrap_or_default();
+    report.violations.iter().enumerate().map(|(index, violation)| {
+        let check = &violation.check;
+        match (known.get(index).and_then(Option::as_ref), group_of(violation)) {
+            (Some(bug), _) => (violation, format!("{KNOWN}{bug}"), true),
+            (None, Some(group)) => (violation, format!("{check}: {group}"), violation.facts.code_location.is_some()),
+            (None, None) => {
+                let kind = format!("{check}: {}", symptom(report, violation));
+                (violation, kind.trim_end_matches([':', ' ']).to_owned(), false)
+            }
+        }
+    })
+}
+
 /// The kinds of a run's violations, and whether the name of each points to one cause in any scenario.
 ///
-/// One cause fails many checks. So beside known bugs and failures inside nodes, only the first violation and the first loss count.
+/// One cause fails many checks. Each of them counts, because a tolerated failure could otherwise hide another cause.
 #[must_use]
 pub fn kinds_of(report: &RunReport) -> BTreeMap<String, bool> {
-    let known = report.timeline.kafka.as_ref().map(|kafka| &kafka.known_violations[..]).unwrap_or_default();
-    let (mut kinds, mut others) = (BTreeMap::new(), Vec::new());
-    for (index, violation) in report.violations.iter().enumerate() {
-        match (known.get(index).and_then(Option::as_ref), group_of(violation)) {
-            (Some(bug), _) => _ = kinds.insert(format!("{KNOWN}{bug}"), true),
-            (None, Some(group)) => {
-                _ = kinds.insert(format!("{}: {group}", violation.check), violation.facts.code_location.is_some())
-            }
-            (None, None) => others.push(violation),
-        }
-    }
+    classified(report).map(|(_, kind, is_general)| (kind, is_general)).collect()
+}
 
-    let losses =
-        others.iter().copied().filter(|one| CheckInfo::find(&one.check).is_some_and(|check| check.is_loss)).collect();
-    for violation in [losses, others].into_iter().filter_map(crate::cause::first_of) {
-        kinds.insert(
-            format!("{}: {}", violation.check, symptom(report, violation)).trim_end_matches([':', ' ']).to_owned(),
-            false,
-        );
-    }
-    kinds
+/// The first line of evidence for each of those kinds.
+#[doc(hidden)]
+#[must_use]
+pub fn examples_of(report: &RunReport) -> BTreeMap<String, String> {
+    let line = |violation: &Violation| format!("{:.300}", violation.evidence.first().unwrap_or(&violation.guarantee));
+    classified(report).rev().map(|(violation, kind, _)| (kind, line(violation))).collect()
 }

@@ -75,6 +75,9 @@ pub struct Timeline {
     pub remarks: Vec<Remark>,
     /// Sorted. Empty in the timelines of releases up to 0.3.0.
     pub assumptions: Vec<crate::Assumption>,
+    /// Why the run would be inconclusive without its violations.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<String>,
     /// See [`crate::RunReport::account`].
     pub account: Option<crate::account::Account>,
 }

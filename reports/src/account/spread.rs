@@ -18,6 +18,14 @@ impl From<&Account> for Totals {
 }
 
 impl Totals {
+    /// The number of records that were lost, repeated or kept from their readers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn harmed_records(&self) -> u64 {
+        let kinds = [Kind::Lost, Kind::WrittenTwice, Kind::DeletedEarly, Kind::NeverDelivered];
+        kinds.into_iter().filter_map(|kind| self.get(kind)).fold(0, u64::saturating_add)
+    }
+
     pub(crate) fn get(&self, kind: Kind) -> Option<u64> {
         self.0.iter().find(|(other, ..)| *other == kind).map(|(_, amount, _)| *amount)
     }

@@ -32,7 +32,10 @@ impl RunSpec {
     pub(super) fn confirm_limits(&self, report: &mut RunReport, options: &Options) -> Result<(), String> {
         // No seed repeats clients in real time. They have their own timers.
         let can_repeat = matches!(self.clients, ClientSpec::Workloads | ClientSpec::Simulated(_));
-        if report.verdict != Verdict::Pass || self.scenario.expect.at_most.is_empty() || !can_repeat {
+        // A gate can tolerate other violations.
+        let has_held =
+            report.timeline.gaps.is_empty() && report.violations.iter().all(|violation| violation.check != AT_MOST);
+        if !has_held || self.scenario.expect.at_most.is_empty() || !can_repeat {
             return Ok(());
         }
         let account = report.account();
@@ -60,10 +63,13 @@ impl RunSpec {
             .iter()
             .map(|timer| format!("`{}` ({} here, {} in production)", timer.field, timer.short, timer.production));
         let values = list(&values.collect::<Vec<_>>());
-        report.reasons.push(format!(
-            "the limits held only with our short defaults, such as {values}. With production's, {result}"
-        ));
-        report.verdict = Verdict::Inconclusive;
+        let gap =
+            format!("the limits held only with our short defaults, such as {values}. With production's, {result}");
+        if report.verdict == Verdict::Pass {
+            report.reasons.push(gap.clone());
+            report.verdict = Verdict::Inconclusive;
+        }
+        report.timeline.gaps.push(gap);
         Ok(())
     }
 }

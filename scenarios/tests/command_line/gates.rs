@@ -47,3 +47,18 @@ fn a_draw_with_a_teams_settings_is_the_same_in_a_campaign_and_alone() {
     user.sees(&format!("{} --out one", command.split_once("trial ").unwrap().1), 0, &[fingerprint]);
     assert!(user.read("one/scenario.toml").contains("7777"));
 }
+
+#[test]
+fn an_accepted_failure_hides_neither_a_later_one_nor_a_fault_that_never_came() {
+    let user = User::new();
+    user.write("list", "expected-by");
+    let start = "name = 'a'\ntopic = [{ name = 't' }]\nworkload = [{ produce = { topic = 't', rate = '5/s' } }]\n\
+        run.duration = '2s'\nexpect.by.1s = 't-0.acked >= 99'";
+    for (rest, code, phrase) in [
+        ("expect.converges-within = '1s'\nstep = [{ at = '1900ms', crash = { node = 'all' } }]", 10, "NEW converges"),
+        ("step = [{ when = 't-0.acked >= 999', crash = { node = 'all' } }]", 11, "fault without effect"),
+    ] {
+        user.write("a.toml", &format!("{start}\n{rest}"));
+        user.sees("explore a.toml --seeds 1 --no-shrink --accept list", code, &[phrase, "ACCEPTED expected-by"]);
+    }
+}

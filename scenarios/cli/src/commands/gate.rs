@@ -30,7 +30,8 @@ pub(super) fn read(args: &GateArgs, tested: &BrokerArgs) -> Result<Gate, ExitCod
         .accept
         .as_deref()
         .map(|path| read_accepted(path).map_err(|why| refuse(&path.display().to_string(), &[why], INVALID_FILE)));
-    let mut gate = Gate { accepted: accepted.transpose()?.unwrap_or_default(), ..Gate::default() };
+    let mut gate = Gate::default();
+    gate.accepted = accepted.transpose()?.unwrap_or_default();
     let Some((baseline, first)) = args.baseline.as_ref().zip(tested.kafka.as_ref()) else { return Ok(gate) };
 
     // It takes the place of the version that would get the patches.
@@ -40,8 +41,6 @@ pub(super) fn read(args: &GateArgs, tested: &BrokerArgs) -> Result<Gate, ExitCod
     let software = software_of(first, &tuning, tested.cold_jvm, &Default::default())
         .map_err(|error| super::settings::unavailable("--baseline", error))?;
 
-    let versions = software.apache.iter().flat_map(|kafka| kafka.upgrade.iter().chain([kafka]));
-    gate.listed = versions.flat_map(|kafka| scenarios_apache::listed_bugs(kafka)).collect();
     gate.baseline = Some(software);
     Ok(gate)
 }

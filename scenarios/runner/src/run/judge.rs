@@ -98,6 +98,7 @@ pub(super) fn judge(
         faults_without_effect: evidence.without_effect,
     };
     (report.verdict, report.reasons) = checker::verdict(&checks, &progress);
+    let all_gaps = [gaps.clone(), reasons_without_violations(&checks, &progress)].concat();
     if report.verdict != Verdict::Violation && !gaps.is_empty() {
         report.verdict = Verdict::Inconclusive;
         report.reasons.splice(..0, gaps);
@@ -157,6 +158,7 @@ pub(super) fn judge(
         scenery: scenery(scenario),
         remarks: Vec::new(),
         assumptions: Vec::new(),
+        gaps: all_gaps,
         account: None,
     };
     report.signals = view.signals.finish(scenario, report);
@@ -177,6 +179,11 @@ pub(super) fn judge(
     }
     software.name_known_bugs(report, &evidence.shared.signs(), &layout);
     super::limits::judge(report, &scenario.expect.at_most);
+}
+
+fn reasons_without_violations(checks: &[CheckResult], progress: &Progress) -> Vec<String> {
+    let others = checks.iter().filter(|check| check.outcome != CheckOutcome::Violation);
+    checker::verdict(&others.cloned().collect::<Vec<_>>(), progress).1
 }
 
 fn request_timeout(workload: &Workload) -> Option<Duration> {

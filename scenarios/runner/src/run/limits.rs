@@ -41,6 +41,7 @@ pub(super) fn judge(report: &mut RunReport, limits: &BTreeMap<String, Limit>) {
         }
     }
 
+    report.timeline.gaps.extend(gaps.clone());
     if !check.violations.is_empty() {
         report.reasons.retain(|_| report.verdict == Verdict::Violation);
         report.reasons.extend(check.violations.iter().map(|one| format!("{AT_MOST}: {}", one.evidence[0])));

@@ -121,7 +121,7 @@ impl Executor {
 
         if record.is_failure() {
             let mut run = |spec| self.in_idle_worker(&Job { spec, guest_logs: None, ..job.clone() });
-            record.decisions = self.gate.decide(&job.spec, &record, &mut run)?;
+            self.gate.decide(&job.spec, &mut record, &mut run)?;
         }
         Ok(record)
     }

@@ -7,7 +7,7 @@ use broker_types::lean::LeanMap;
 use checker::Verdict;
 use reports::RunReport;
 use reports::account::Totals;
-use reports::kinds::{Decision, kinds_of};
+use reports::kinds::{Decision, examples_of, kinds_of};
 use scenarios_runner::run::NOT_REPEATABLE;
 use scenarios_spec::RunSpec;
 use serde::{Deserialize, Serialize};
@@ -73,6 +73,18 @@ pub struct Record {
     /// What a gate has decided about them.
     #[serde(default, skip_serializing_if = "LeanMap::is_empty")]
     pub(crate) decisions: LeanMap<String, Decision>,
+    /// See [`examples_of`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) examples: BTreeMap<String, String>,
+    /// Why a run with violations would be inconclusive without them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) gap: Option<String>,
+    /// Failed runs with the same value share the runs of their gate. Empty if it has done none, and in older shards.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) series: String,
+    /// Each run of its scenario has the faults of that series.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_fixed_faults: bool,
 }
 
 /// The scenario of a run that no seed draws again, because it came from a corpus.
@@ -128,6 +140,8 @@ impl Record {
         if let Some(problem) = &self.problem {
             self.kinds =
                 if report.violations.is_empty() { [(problem.check.clone(), false)].into() } else { kinds_of(report) };
+            self.examples = examples_of(report);
+            self.gap = report.timeline.gaps.first().filter(|_| !report.violations.is_empty()).cloned();
         }
         self.assumptions.clone_from(&report.timeline.assumptions);
         self.marks.clone_from(&report.marks);
@@ -179,7 +193,7 @@ impl Record {
     /// Gives it a verdict that does not come from the judge.
     pub(super) fn fail(&mut self, verdict: &str, why: String) {
         verdict.clone_into(&mut self.verdict);
-        (self.kinds, self.decisions) = Default::default();
+        (self.kinds, self.decisions, self.gap) = Default::default();
         self.problem = Some(Problem { check: verdict.to_owned(), why, story: String::new() });
     }
 
@@ -212,7 +226,11 @@ impl Record {
 
     /// Whether a gate has found each of its failures to be old or accepted.
     pub fn is_tolerated(&self) -> bool {
-        self.decisions.values().filter(|one| one.standing.is_tolerated()).count() == self.kinds.len().max(1)
+        self.is_decided() && self.decisions.values().all(|decision| decision.standing.is_tolerated())
+    }
+
+    pub(super) fn is_decided(&self) -> bool {
+        !self.kinds.is_empty() && self.kinds.keys().all(|kind| self.decisions.contains_key(kind))
     }
 
     pub(crate) fn is(&self, verdict: Verdict) -> bool {

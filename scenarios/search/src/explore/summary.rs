@@ -175,6 +175,7 @@ impl Summary {
             None => {}
         }
         self.add_evidence(record);
+        self.tally.count(record);
         let Record { k, scenario, seed, reproduce, account, .. } = record;
         let run = Sample { k: *k, scenario: scenario.clone(), seed: seed.clone(), reproduce: reproduce.clone() };
         self.account.add(account, &run);

@@ -1,8 +1,11 @@
 //! A gate lets a campaign fail only on what is new.
 //!
-//! Each failed run is decided by itself, right after its end, and its record keeps the result. So shards need nothing from each other.
+//! Each failed run is decided right after its end, and its record keeps the result. So shards need nothing from each other. The
+//! [`Tally`] then pools the runs of the whole campaign.
 
 mod accepted;
+mod rates;
+mod series;
 mod tally;
 #[cfg(test)]
 mod tests;
@@ -12,43 +15,45 @@ pub use tally::Tally;
 
 use crate::explore::{Record, seed_of};
 use broker_types::lean::LeanMap;
-use reports::kinds::{Decision, KNOWN, Share, Standing};
+use reports::kinds::{Decision, Share, Standing};
 use scenarios_file::Software;
 use scenarios_spec::RunSpec;
+use series::{Outcome, Pair};
 use std::io;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use xxhash_rust::xxh3::xxh3_64;
 
-/// The seeds on each side, at least and at most.
-const FEWEST_SEEDS: u64 = 3;
-const MOST_SEEDS: u64 = 10;
-/// A kind is new if equal rates would give such counts with at most this probability.
-const SIGNIFICANCE: f64 = 0.01;
+/// The most seeds on each side.
+const MOST_SEEDS: usize = 40;
+
+type Decisions = LeanMap<String, Decision>;
+type Run<'a> = &'a mut dyn FnMut(RunSpec) -> io::Result<Record>;
+type Series = Arc<Mutex<Vec<Pair>>>;
 
 #[derive(Clone, Default)]
 pub struct Gate {
     pub baseline: Option<Software>,
-    /// The known bugs that the baseline has.
-    pub listed: Vec<&'static str>,
     pub accepted: Accepted,
+    /// A folder that keeps how written scenarios have ended on this baseline, with this build.
+    pub cache: Option<PathBuf>,
+    series: Arc<Mutex<LeanMap<u64, Series>>>,
 }
 
-/// Fisher's exact test: the probability that so many of all failures fall on the tested side by chance.
-fn chance(tested: Share, baseline: Share) -> f64 {
-    let choose = |n: u64, k: u64| (0..k).map(|step| n.saturating_sub(step) as f64 / (step + 1) as f64).product::<f64>();
-    let failed = tested.failed + baseline.failed;
-    let ways: f64 =
-        (tested.failed..=failed).map(|own| choose(tested.runs, own) * choose(baseline.runs, failed - own)).sum();
-    ways / choose(tested.runs + baseline.runs, failed)
+fn without_runs(standing: Standing, note: &str) -> Decision {
+    Decision { standing, tested: Share { failed: 1, runs: 1 }, baseline: Share::default(), note: note.to_owned() }
 }
 
-fn standing(tested: Share, baseline: Share, is_listed: bool) -> Standing {
-    // The first run was chosen because it has failed.
-    let fresh = Share { failed: tested.failed - 1, runs: tested.runs - 1 };
-    let is_alike = fresh.failed <= baseline.failed && tested.runs + u64::from(is_listed) >= FEWEST_SEEDS;
-    let is_on_baseline = is_listed || baseline.failed > 0;
-    match () {
-        () if chance(fresh, baseline) <= SIGNIFICANCE => Standing::New,
-        () if is_on_baseline && (is_alike || tested.runs >= MOST_SEEDS) => Standing::Old,
-        () => Standing::Undecided,
+/// Lets a run with tolerated failures go by the name of its worst other one.
+fn name_open_failure(record: &mut Record, first: &Outcome) {
+    let own = || first.kinds.iter().map(|(kind, example)| (record.decisions[kind].standing, kind, example));
+    if let Some((standing, kind, example)) = own().max_by_key(|(standing, kind, _)| (*standing, *kind != series::GAP))
+        && !standing.is_tolerated()
+        && own().any(|(other, ..)| other.is_tolerated())
+        && let Some(problem) = &mut record.problem
+    {
+        problem.check.clone_from(kind);
+        problem.why.clone_from(example);
     }
 }
 
@@ -58,69 +63,102 @@ impl Gate {
         self.baseline.as_ref().map(Software::identity).unwrap_or_default() + &self.accepted.identity()
     }
 
-    /// Decides the kinds of a failed run. Without a baseline, only those that are accepted get a decision.
+    /// Decides the kinds of a failed run. Without a baseline, a run gets decisions only if it has an accepted kind.
     ///
     /// # Errors
     /// Those of `run`.
-    pub(crate) fn decide(
-        &self,
-        spec: &RunSpec,
-        record: &Record,
-        run: &mut dyn FnMut(RunSpec) -> io::Result<Record>,
-    ) -> io::Result<LeanMap<String, Decision>> {
-        let decision = |standing, note: &str| Decision {
-            standing,
-            tested: Share { failed: 1, runs: 1 },
-            baseline: Share::default(),
-            note: note.to_owned(),
-        };
-        let (accepted, open): (Vec<_>, Vec<_>) =
-            record.kinds.keys().cloned().partition(|kind| self.accepted.has(&record.scenario, kind));
-        let mut all = LeanMap::from_iter(
-            accepted.into_iter().map(|kind| (kind, decision(Standing::Accepted, "The file of --accept lists it."))),
-        );
-        let Some(baseline) = &self.baseline else { return Ok(all) };
-
-        // Other seeds get the same faults.
-        let mut scenario = scenarios_runner::run::schedule(&spec.scenario, spec.seed).written_into(&spec.scenario);
-        let here = RunSpec { scenario: scenario.clone(), ..spec.clone() };
-        let refusal = scenarios_spec::refusals(baseline, &scenario)
-            .pop()
-            .map(|why| format!("The baseline cannot run its scenario: {why}."));
-        scenario.cluster.software = baseline.clone();
-        let there = RunSpec { scenario, bug: None, ..spec.clone() };
-
-        all.extend(
-            open.into_iter().map(|kind| (kind, decision(Standing::Undecided, refusal.as_deref().unwrap_or_default()))),
-        );
-        for nth in (0..MOST_SEEDS).filter(|_| refusal.is_none()) {
-            if all.values().all(|one| one.standing != Standing::Undecided) {
-                break;
-            }
-            let seed = if nth == 0 { spec.seed } else { seed_of(spec.seed, nth) };
-            let tested = (nth > 0).then(|| run(RunSpec { seed, ..here.clone() })).transpose()?;
-            let other = run(RunSpec { seed, ..there.clone() })?;
-            for (kind, one) in all.iter_mut().filter(|(_, one)| one.standing == Standing::Undecided) {
-                self.count(kind, one, [tested.as_ref(), Some(&other)]);
-            }
+    pub(crate) fn decide(&self, spec: &RunSpec, record: &mut Record, run: Run<'_>) -> io::Result<()> {
+        let first = Outcome::of(record, record.drawn);
+        let is_accepted = |kind: &String| self.accepted.has(&record.scenario, kind);
+        if record.kinds.is_empty() || self.baseline.is_none() && !first.kinds.keys().any(is_accepted) {
+            return Ok(());
         }
-        Ok(all)
+
+        let decision = |kind: &String| match &self.baseline {
+            _ if is_accepted(kind) => without_runs(Standing::Accepted, "The file of --accept lists it."),
+            Some(_) => without_runs(Standing::Undecided, ""),
+            None => without_runs(Standing::New, "The file of --accept does not list it."),
+        };
+        let mut all: Decisions = first.kinds.keys().map(|kind| (kind.clone(), decision(kind))).collect();
+        if let Some(baseline) = &self.baseline {
+            self.try_seeds((spec, baseline), record, &mut all, run)?;
+        }
+        record.decisions = all;
+        name_open_failure(record, &first);
+        Ok(())
     }
 
-    /// Adds a run of each side.
-    fn count(&self, kind: &str, decision: &mut Decision, records: [Option<&Record>; 2]) {
-        for (share, record) in [&mut decision.tested, &mut decision.baseline].into_iter().zip(records) {
-            // A run without an end shows nothing.
-            if let Some(record) = record.filter(|record| record.fingerprint.is_some()) {
-                share.runs += 1;
-                share.failed += u64::from(record.kinds.contains_key(kind));
+    /// Runs the same faults with other seeds on both sides, until a kind is new or all are old.
+    fn try_seeds(
+        &self,
+        (spec, baseline): (&RunSpec, &Software),
+        record: &mut Record,
+        all: &mut Decisions,
+        run: Run<'_>,
+    ) -> io::Result<()> {
+        let scenario = scenarios_runner::run::schedule(&spec.scenario, spec.seed).written_into(&spec.scenario);
+        if let Some(why) = scenarios_spec::refusals(baseline, &scenario).pop() {
+            for decision in all.values_mut().filter(|decision| decision.standing == Standing::Undecided) {
+                decision.note = format!("The baseline cannot run its scenario: {why}.");
             }
+            return Ok(());
         }
 
-        let is_listed = kind.strip_prefix(KNOWN).is_some_and(|bug| self.listed.contains(&bug));
-        decision.standing = standing(decision.tested, decision.baseline, is_listed);
-        if is_listed {
-            "The baseline is known to have this bug.".clone_into(&mut decision.note);
+        let id = xxh3_64(scenario.to_toml().as_bytes());
+        record.series = format!("{id:016x}");
+        record.has_fixed_faults = spec.scenario.nemesis.is_empty() && !record.drawn && spec.crash_point.is_none();
+        let series = self.series.lock().unwrap_or_else(PoisonError::into_inner).entry(id).or_default().clone();
+        let mut pairs = series.lock().unwrap_or_else(PoisonError::into_inner);
+
+        for nth in 0..MOST_SEEDS {
+            if all.values().map(|decision| decision.standing).max() != Some(Standing::Undecided) {
+                break;
+            }
+            if nth == pairs.len() {
+                let here = RunSpec { scenario: scenario.clone(), seed: seed_of(id, nth as u64), ..spec.clone() };
+                let mut there = RunSpec { bug: None, ..here.clone() };
+                there.scenario.cluster.software = baseline.clone();
+                pairs.push([Outcome::of(&run(here)?, record.drawn), self.on_baseline(there, record, run)?]);
+            }
+            self.update(record, &pairs[..=nth], all);
+        }
+        Ok(())
+    }
+
+    /// A cache that cannot be used only costs time.
+    fn on_baseline(&self, spec: RunSpec, failed: &Record, run: Run<'_>) -> io::Result<Outcome> {
+        let folder = self.cache.as_ref().filter(|_| failed.has_fixed_faults);
+        let file = folder.map(|folder| folder.join(format!("{:016x}.json", spec.seed)));
+        if let Some(known) = file.as_ref().and_then(|file| serde_json::from_slice(&std::fs::read(file).ok()?).ok()) {
+            return Ok(known);
+        }
+
+        let outcome = Outcome::of(&run(spec)?, failed.drawn);
+        if let Some(file) = file.filter(|_| outcome.has_ended) {
+            let _ = std::fs::write(file, serde_json::to_vec(&outcome)?);
+        }
+        Ok(outcome)
+    }
+
+    /// Adds the last of these pairs. Its tested run can bring further kinds.
+    fn update(&self, record: &Record, pairs: &[Pair], all: &mut Decisions) {
+        let first = Outcome::of(record, record.drawn);
+        let [latest, _] = &pairs[pairs.len() - 1];
+        for kind in latest.kinds.keys().filter(|kind| !latest.has_ended || !self.accepted.has(&record.scenario, kind)) {
+            all.entry(kind.clone()).or_insert(without_runs(Standing::Undecided, ""));
+        }
+
+        for (kind, decision) in all.iter_mut().filter(|(_, decision)| decision.standing == Standing::Undecided) {
+            *decision = series::compare(kind, &first, pairs);
+            let shown = pairs.iter().find(|[tested, _]| tested.kinds.contains_key(kind));
+            if let Some([run, _]) = shown.filter(|_| !first.kinds.contains_key(kind)) {
+                if !run.has_ended {
+                    *decision = without_runs(Standing::New, "");
+                }
+                let note =
+                    format!("{} The same faults showed it with seed {}: {}", decision.note, run.seed, run.kinds[kind]);
+                note.trim().clone_into(&mut decision.note);
+            }
         }
     }
 }
