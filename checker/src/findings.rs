@@ -179,6 +179,16 @@ impl Findings {
         self.get(check).find(check, ctx, excuse, at.map(|at| at.0), proof);
     }
 
+    pub(crate) fn slow(&mut self, check: &'static CheckInfo, waited: std::time::Duration) {
+        let result = self.get(check);
+        result.slowest = result.slowest.max(Some(waited));
+    }
+
+    pub(crate) fn violated(&self) -> impl Iterator<Item = &str> {
+        let failed = self.results.iter().flatten().filter(|result| result.outcome == CheckOutcome::Violation);
+        failed.map(|result| result.id.as_str())
+    }
+
     /// The check exceeded its budget. A violation found before stays one.
     pub(crate) fn unknown(&mut self, check: &'static CheckInfo) {
         let result = self.get(check);

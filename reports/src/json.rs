@@ -58,6 +58,9 @@ pub fn run_json(report: &RunReport) -> Value {
         "violations": report.violations.iter().map(finding).collect::<Vec<_>>(),
         "allowed": allowed(&report.checks, &timeline.context),
     });
+    if !timeline.slow.is_empty() {
+        json["slow"] = json!(timeline.slow);
+    }
     if let Some(guests) = &timeline.guests {
         json["guests"] = guests.json();
     }

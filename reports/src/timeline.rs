@@ -78,6 +78,13 @@ pub struct Timeline {
     /// Why the run would be inconclusive without its violations.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<String>,
+    /// What has needed `overtime`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub slow: Vec<crate::Slow>,
+    /// What the run has waited for after its faults, in order, and for how long.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub last_waits: Vec<(&'static str, Duration)>,
     /// See [`crate::RunReport::account`].
     pub account: Option<crate::account::Account>,
 }

@@ -30,6 +30,9 @@ pub struct Facts {
     pub code_location: Option<String>,
     /// Lines that the tested program has written.
     pub quoted: Vec<String>,
+    /// When the wait began, and its deadline, in nanoseconds of simulated time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub overdue_ns: Option<(u64, u64)>,
 }
 
 /// A subject that is not a log.

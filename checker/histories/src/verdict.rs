@@ -63,6 +63,9 @@ pub struct CheckResult {
     /// The number of cases that were not judged, by reason. They are no opportunities.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub not_judged: BTreeMap<String, u64>,
+    /// The longest wait that has missed its deadline, in a run that gives it more time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slowest: Option<std::time::Duration>,
 }
 
 /// A finding that is legal, with its evidence.
@@ -138,6 +141,7 @@ impl CheckResult {
             violations_in_all: 0,
             allowed_findings: Vec::new(),
             not_judged: BTreeMap::new(),
+            slowest: None,
         }
     }
 

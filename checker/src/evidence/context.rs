@@ -264,6 +264,9 @@ pub struct CoordinatorTimers {
 pub struct Context {
     /// The configuration of partitions that are not in `partitions`.
     pub defaults: PartitionRules,
+    /// Commits and clients fail only after this many times their limits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub overtime: Option<u32>,
     /// `offsets.commit.timeout.ms`, if the time of an OffsetCommit is judged by it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit_timeout_ms: Option<u64>,

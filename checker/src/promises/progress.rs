@@ -138,6 +138,7 @@ fn proof(index: &Index<'_>, ctx: &Context, wait: &Wait<'_>, (from, to): (SimTime
         Scope::Group(group) => ("commit of", cite::subject(SubjectKind::Group, group)),
         Scope::TransactionalId(id) => ("request of", cite::subject(SubjectKind::TransactionalId, id)),
     };
+    cite::with(|facts| facts.overdue_ns = Some((from.0, from.0 + limit.as_nanos() as u64)));
     let evidence = vec![
         format!("no {work} {subject} succeeded from {} to {}", ctx.time(wait.from), ctx.time(wait.to)),
         format!(
@@ -171,10 +172,13 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
 
         let reason = result.case(ctx, index.reached(&[wait.scope], wait.op), 1);
         let limit = if wait.is_rebalance { limits.rebalance } else { limits.request };
-        if between(calm.0, calm.1) > limit {
+        let waited = between(calm.0, calm.1);
+        if waited > limit.saturating_mul(ctx.overtime.unwrap_or(1)) {
             result.find(CLIENT_PROGRESS, ctx, reason, Some(calm.0.0 + limit.as_nanos() as u64), || {
                 proof(index, ctx, &wait, calm, limit)
             });
+        } else if waited > limit {
+            result.slowest = result.slowest.max(Some(waited));
         }
     }
     result

@@ -125,6 +125,11 @@ impl WhiteBox {
         &self.ctx
     }
 
+    /// The checks that have failed so far.
+    pub fn violated(&self) -> impl Iterator<Item = &str> {
+        self.findings.violated()
+    }
+
     /// Checks what `node` reported. Its `incarnation` increases with every start.
     pub fn observe(&mut self, at: SimTime, node: NodeId, incarnation: u32, fact: &Observation) {
         self.latest = at;

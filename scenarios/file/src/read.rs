@@ -317,6 +317,8 @@ fn read_run(value: &Value<'_>) -> Option<Run> {
         }),
         heal: fields.or("heal", defaults.heal, |value| value.choice(&[("all", Heal::All), ("core", Heal::Core)])),
         max_work: fields.get("max-work").and_then(|value| value.integer(10_000..=50_000_000)),
+        overtime: fields.or("overtime", false, |value| value.boolean()),
+        fail_fast: fields.or("fail-fast", false, |value| value.boolean()),
     };
     fields.finish();
     Some(run)

@@ -23,6 +23,12 @@ pub struct Run {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 10_000, max = 50_000_000))]
     pub max_work: Option<u64>,
+    /// What misses a deadline of the judge gets ten times as long. If it finishes then, it is only reported as slow.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub overtime: bool,
+    /// The run ends five seconds after a node has violated a guarantee, without its final checks.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub fail_fast: bool,
 }
 
 impl Default for Run {
@@ -33,6 +39,8 @@ impl Default for Run {
             budget: Budget::Recoverable,
             heal: Heal::All,
             max_work: None,
+            overtime: false,
+            fail_fast: false,
         }
     }
 }

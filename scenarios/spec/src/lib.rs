@@ -4,6 +4,7 @@ mod command;
 mod encoding;
 mod filter;
 pub mod folder;
+mod overtime;
 mod production;
 mod reference;
 mod software;
@@ -127,12 +128,18 @@ impl RunSpec {
     pub fn try_run(&self, options: &Options, ready: &dyn Fn(&Addresses)) -> Result<Finished, String> {
         let with_reference = self.with_reference()?;
         let spec = with_reference.as_ref().unwrap_or(self);
-        let mut finished = spec.run_as_it_is(options, ready)?;
+        let mut finished = spec.grant_overtime(spec.run_as_it_is(options, ready)?, options)?;
         spec.confirm_limits(&mut finished.report, options)?;
         if !matches!(self.clients, ClientSpec::Workloads) {
             filter::report(&mut finished.report);
         }
         Ok(finished)
+    }
+
+    fn without_inspectors(&self) -> Self {
+        let mut twin = self.clone();
+        twin.machine.inspectors = None;
+        twin
     }
 
     fn run_as_it_is(&self, options: &Options, ready: &dyn Fn(&Addresses)) -> Result<Finished, String> {
@@ -159,6 +166,12 @@ impl RunSpec {
     pub fn run(&self, options: &Options) -> Finished {
         self.try_run(options, &|_| {}).expect("only a run in real time needs the machine")
     }
+}
+
+/// The options for a further run of a seed, of which only the verdict counts. Its progress keeps a worker's watchdog quiet.
+fn without_output(options: &Options) -> Options {
+    let Options { workloads, status, .. } = options.clone();
+    Options { workloads, status, without_observations: true, ..Options::default() }
 }
 
 /// Runs a scenario with its workloads.

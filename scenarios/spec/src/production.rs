@@ -46,12 +46,9 @@ impl RunSpec {
             return Ok(());
         }
 
-        let mut twin = self.clone();
-        twin.machine.inspectors = None;
+        let mut twin = self.without_inspectors();
         twin.scenario.use_production_defaults();
-        let options =
-            Options { workloads: options.workloads.clone(), without_observations: true, ..Options::default() };
-        let other = twin.run_as_it_is(&options, &|_| {})?.report;
+        let other = twin.run_as_it_is(&super::without_output(options), &|_| {})?.report;
 
         let is_measured = other.checks.iter().any(|check| check.id == AT_MOST && check.not_judged.is_empty());
         let result = match other.violations.iter().find(|violation| violation.check == AT_MOST) {

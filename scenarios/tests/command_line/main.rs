@@ -14,6 +14,7 @@ mod gates;
 mod guests;
 mod hunts;
 mod omissions;
+mod overtime;
 mod own_checks;
 mod pipes;
 // It sets the global allocator, as an earlier example in the program `released` does.

@@ -67,7 +67,7 @@ impl Cluster {
     }
 
     /// Waits while tiered storage has work left and gets on with it, and then lets the judge decide.
-    pub(crate) async fn settle_tiers(&self, scenario: &Scenario) {
+    pub(crate) async fn settle_tiers(&self, scenario: &Scenario, extended: impl Fn(Duration) -> Duration) {
         let interval = Duration::from_millis(millis(scenario, "remote.log.manager.task.interval.ms", 30_000));
         // A run has no time for longer rounds.
         if interval > Duration::from_mins(10) || !self.shared.with(can_record) {
@@ -79,7 +79,7 @@ impl Cluster {
             let former = std::mem::replace(&mut backlogs, self.shared.with(|inner| self.backlogs(inner, wall_ms)));
             changed = if former == backlogs { changed } else { self.world.now() };
             if backlogs.iter().all(|(_, backlog)| backlog.is_none())
-                || self.world.now() > changed + HANGING + interval * ROUNDS
+                || self.world.now() > changed + extended(HANGING + interval * ROUNDS)
             {
                 break;
             }

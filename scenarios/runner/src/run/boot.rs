@@ -123,6 +123,7 @@ pub(super) fn start_nodes(
     let admin = world.env(admin).expect("just started");
     deriving.into_iter().for_each(|task| admin.go("derive facts", task));
     Setup {
+        overtime: options.overtime,
         scenario,
         cluster,
         scene,

@@ -41,13 +41,22 @@ pub(super) struct Notes {
     pub(super) shared: Arc<Shared>,
     pub(super) faults: Vec<FaultLine>,
     pub(super) expected_by: Option<CheckResult>,
+    /// See [`reports::Timeline::last_waits`].
+    pub(super) waits: Vec<(&'static str, Duration)>,
     pub(super) cut: Option<Cut>,
 }
 
 impl Notes {
     pub(super) fn new(context: Context, software: Arc<dyn NodeSoftware>) -> Self {
         let shared = Shared::with_software(WhiteBox::new(context), software);
-        Notes { recorder: Recorder::default(), shared, faults: Vec::new(), expected_by: None, cut: None }
+        Notes {
+            recorder: Recorder::default(),
+            shared,
+            faults: Vec::new(),
+            expected_by: None,
+            waits: Vec::new(),
+            cut: None,
+        }
     }
 
     /// Ends the checks of observations, and checks `end`. `read` are the partitions that the final reads have finished.
@@ -57,7 +66,7 @@ impl Notes {
         mut end: EndState,
         read: BTreeSet<TopicIdPartition>,
     ) -> Evidence {
-        let Notes { recorder, shared, faults, expected_by, cut } = self.clone();
+        let Notes { recorder, shared, faults, expected_by, cut, .. } = self.clone();
         let producers = scenario.workloads.iter().map(|workload| match workload {
             Workload::Transfer(workload) => u64::from(workload.clients),
             Workload::ListAppend(workload) => u64::from(workload.clients),

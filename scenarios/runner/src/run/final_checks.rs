@@ -33,22 +33,33 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     setup.status.enter(Phase::FinalChecks);
     let mut readable = ReadablePartitions::ask(setup).await;
     let late = readable.late();
-    let mut canaries = send_canaries(setup, &setup.topics(), |partition| !late.contains(partition)).await;
-    recovery.catch_up(cluster).await;
-    let GroupResults { ends: groups, canaries: of_groups } = groups::finish(setup).await;
+    let mut canaries = setup
+        .timed("the last writes", send_canaries(setup, &setup.topics(), |partition| !late.contains(partition)))
+        .await;
+    setup.timed("the last replication", recovery.catch_up(cluster)).await;
+    let GroupResults { ends: groups, canaries: of_groups } =
+        setup.timed("the end of the groups", groups::finish(setup)).await;
     canaries.extend(of_groups);
     let clients_ended = world.now();
-    readable.wait().await;
-    canaries.extend(send_canaries(setup, &setup.topics(), |partition| late.contains(partition)).await);
+    setup.timed("the open transactions", readable.wait()).await;
+    canaries.extend(
+        setup
+            .timed("the last writes", send_canaries(setup, &setup.topics(), |partition| late.contains(partition)))
+            .await,
+    );
     let with_isolation = |topic: Topic| (has_transactions(setup, &topic), topic);
     let mut topics: Vec<(bool, Topic)> = setup.topics().into_iter().map(with_isolation).collect();
     match FreshStart::begin(setup, &recovery).await {
         Ok(None) => {}
         Ok(Some(fresh)) => {
             if !fresh.has_transactions() {
-                canaries.extend(send_canaries(setup, std::slice::from_ref(&fresh.topic), |_| true).await);
+                canaries.extend(
+                    setup
+                        .timed("the last writes", send_canaries(setup, std::slice::from_ref(&fresh.topic), |_| true))
+                        .await,
+                );
             }
-            canaries.extend(fresh.run_clients().await);
+            canaries.extend(setup.timed("the new clients", fresh.run_clients()).await);
             topics.push((fresh.has_transactions(), fresh.topic));
         }
         Err(failed) => canaries.push(*failed),
@@ -57,8 +68,9 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     for (has_transactions, topic) in &topics {
         let name = TopicName::from(topic.name.as_str());
         let read = |isolation| {
-            let deadline = setup.admin.mono() + crate::time_limits::open_transactions(scenario);
-            workload::read_to_end(setup.admin.clone(), scene.clone(), name.clone(), isolation, deadline)
+            let deadline = setup.admin.mono() + setup.extended(crate::time_limits::open_transactions(scenario));
+            let reader = workload::read_to_end(setup.admin.clone(), scene.clone(), name.clone(), isolation, deadline);
+            setup.timed("the last reads", reader)
         };
         let mut complete = read(Isolation::ReadUncommitted).await;
         // Other readers see aborted records, too.
@@ -70,22 +82,25 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     }
     setup.report_progress();
     // No reader waits for a transaction that has only the offsets of a group without members.
-    wait_for_timeouts(setup, clients_ended).await;
-    let time_for_cleanup = rules::time_for_cleanup(scenario);
+    setup.timed("the open transactions", wait_for_timeouts(setup, clients_ended)).await;
+    let rounds = setup.overtime.filter(|overtime| overtime.is_for_cleanup).map_or(1, |overtime| overtime.factor);
+    let time_for_cleanup = rules::time_for_cleanup(scenario).map(|time| time * rounds);
     if time_for_cleanup.is_some() && scenario.cluster.log_dirs > 1 && !cluster.shared.behavior().reports_facts() {
         wait_for_moves(setup).await;
     }
     let active_when_idle = time_for_cleanup.map(|_| cluster.active_segments()).unwrap_or_default();
     let idle = time_for_cleanup.map(|_| idle_from_now(cluster));
     let cleaned_earlier = match time_for_cleanup {
-        Some(time) => wait_for_cleanup(cluster, time).await,
+        Some(time) => setup.timed("the wait for the cleanup", wait_for_cleanup(cluster, time)).await,
         None => BTreeMap::new(),
     };
     if scenario.cluster.has_store() && cluster.shared.behavior().reports_facts() {
-        cluster.settle_tiers(scenario).await;
+        setup
+            .timed("the work on the object store", cluster.settle_tiers(scenario, |limit| setup.extended(limit)))
+            .await;
     }
     // If packets are lost all the time, a broker can lose its session while everything is read.
-    recovery.catch_up(cluster).await;
+    setup.timed("the last replication", recovery.catch_up(cluster)).await;
     let metadata_end = metadata_ends(cluster).max();
     let is_everywhere = || metadata_ends(cluster).min() >= metadata_end;
     let _ = world.wait_for(world.now() + Duration::from_secs(10), Duration::from_millis(5), is_everywhere).await;
@@ -121,8 +136,8 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
 async fn send_canaries(setup: &Setup, topics: &[Topic], is_wanted: impl Fn(&TopicPartition) -> bool) -> Vec<Canary> {
     let (scene, admin) = (&setup.scene, &setup.admin);
     let client = scene.client(admin.clone(), "canary");
-    let config =
-        ProducerConfig { delivery_timeout: Duration::from_secs(30), acks: Acks::All, ..ProducerConfig::default() };
+    let delivery_timeout = setup.extended(Duration::from_secs(30));
+    let config = ProducerConfig { delivery_timeout, acks: Acks::All, ..ProducerConfig::default() };
     let producer = Producer::new(&client, config);
     let session = scene.recorder.session();
     let mut ids = ProducerIds::new(scene, session);

@@ -70,7 +70,7 @@ impl<'a> FreshStart<'a> {
         Some(Canary {
             code: None,
             what: format!("abort and commit with the new transactional id {name}"),
-            error: self.within(time_limits::CLIENTS, work).await,
+            error: self.within(self.setup.extended(time_limits::CLIENTS), work).await,
             awaited: Awaited { partition: Some(self.partition), producers: vec![name.clone()], ..Awaited::default() },
         })
     }
@@ -91,7 +91,7 @@ impl<'a> FreshStart<'a> {
         Some(Canary {
             code: None,
             what: format!("read and commit in the new group {name}"),
-            error: self.within(time_limits::groups(scenario), work).await,
+            error: self.within(self.setup.extended(time_limits::groups(scenario)), work).await,
             awaited: Awaited {
                 group: Some(GroupId::from(name.as_str())),
                 partition: Some(self.partition),

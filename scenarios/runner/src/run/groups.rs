@@ -64,7 +64,7 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
         return results;
     }
     let world = &setup.cluster.world;
-    let limit = time_limits::groups(&setup.scenario);
+    let limit = setup.extended(time_limits::groups(&setup.scenario));
     let groups = groups(setup);
     for group in &groups {
         let deadline = world.now() + limit;

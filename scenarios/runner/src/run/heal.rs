@@ -111,6 +111,7 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
     setup.note_faults(&faults);
     let began = world.now();
     let limit = time_limits::recovery(scenario).max(Duration::from_secs(1));
+    let limit = if scenario.expect.converges_within.is_some() { limit } else { setup.extended(limit) };
     let mut replicas = CatchUp::new(cluster, &core, limit);
     replicas.awaits_watermarks =
         scene.shared.judge(|judge| judge.context().requires(Rule::IdleFollowerLearnsWatermark)).unwrap_or(true);
@@ -133,7 +134,7 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
         if in_sync.is_none() && now + POLL > deadline {
             unrecovered = unrecovered.or(missing);
         }
-        let are_clients_late = now >= began + limit.max(time_limits::clients(&setup.scenario));
+        let are_clients_late = now >= began + limit.max(setup.extended(time_limits::clients(scenario)));
         let is_over = match in_sync {
             Some(_) => are_clients_late || scene.shared.clients_done() >= clients,
             None => are_clients_late && now >= replicas.wait.deadline,
@@ -145,6 +146,7 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
     };
     let recovery = Recovery { faults, core, began, limit, deadline, in_sync, unrecovered };
     recovery.catch_up(cluster).await;
+    setup.notes().waits.push(("the recovery", world.now().since(began)));
     recovery
 }
 

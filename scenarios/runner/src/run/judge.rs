@@ -159,6 +159,8 @@ pub(super) fn judge(
         remarks: Vec::new(),
         assumptions: Vec::new(),
         gaps: all_gaps,
+        slow: checks.iter().filter_map(slow).collect(),
+        last_waits: Vec::new(),
         account: None,
     };
     report.signals = view.signals.finish(scenario, report);
@@ -179,6 +181,11 @@ pub(super) fn judge(
     }
     software.name_known_bugs(report, &evidence.shared.signs(), &layout);
     super::limits::judge(report, &scenario.expect.at_most);
+}
+
+fn slow(check: &CheckResult) -> Option<reports::Slow> {
+    let what = if check.id == "commit-progress" { "the commit of a record" } else { "the work of a client" };
+    Some(reports::Slow::new(what, check.slowest?))
 }
 
 fn reasons_without_violations(checks: &[CheckResult], progress: &Progress) -> Vec<String> {

@@ -36,7 +36,7 @@ pub use clients::{Clients, Judged, Seen};
 pub use needs::{MAX_MEMORY, has_short_end, requests_of, unmet_needs};
 pub use node_failures::{NODE_CHECKS, judge_failures};
 pub use options::thread_cpu;
-pub use options::{Observer, Options, Phase, Status};
+pub use options::{Observer, Options, Overtime, Phase, Status};
 pub use refusals::refused_workloads;
 pub use setup::Setup;
 pub use traffic::{Traffic, Workloads};
@@ -55,6 +55,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 pub const NOT_REPEATABLE: &str = "This run is not repeatable: a thread of a guest computed for seconds without a \
     system call, and was switched out at a moment that depends on the machine's speed.";
+
+/// With `fail-fast`, the story still has the first effects of a violation.
+const AFTER_VIOLATION: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// Runs a scenario with its workloads on our broker.
 pub fn run_on_own_broker(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
@@ -76,7 +79,9 @@ pub fn run_with(
     }
     let schedule = schedule(&scenario, seed);
     let (run_scenario, run_options) = (scenario.clone(), options.clone());
-    let mut notes = Notes::new(rules::context(&scenario, &schedule, software.behavior()), software.clone());
+    let mut context = rules::context(&scenario, &schedule, software.behavior());
+    context.overtime = options.overtime.map(|overtime| overtime.factor);
+    let mut notes = Notes::new(context, software.clone());
     if options.from_wire || !clients.follow_scenario() {
         notes.recorder = Recorder::with_wire();
     }
@@ -102,10 +107,10 @@ pub fn run_with(
         let _logger = run_options.log.as_ref().and_then(|(filter, dir)| crate::logs::start(filter, dir, &world));
         let setup = boot::start_nodes(world, run_scenario, &run_options, &run_clients, run_notes);
         run_options.observer.iter().for_each(|observer| observer.begin(&setup.cluster.world, &setup.scene.shared));
-        let evidence = if setup.cluster.inbox.is_none() {
+        let evidence = if setup.cluster.inbox.is_none() && !setup.scenario.run.fail_fast {
             phases(&setup, &*run_clients, schedule).await
         } else {
-            select(Box::pin(phases(&setup, &*run_clients, schedule)), Box::pin(until_unreadable(&setup)))
+            select(Box::pin(phases(&setup, &*run_clients, schedule)), Box::pin(until_cut_off(&setup)))
                 .await
                 .factor_first()
                 .0
@@ -131,13 +136,21 @@ pub fn schedule(scenario: &Scenario, seed: u64) -> Schedule {
     resolve(scenario, |name| sim::Seed(seed).stream(&format!("nemesis/{name}")))
 }
 
-/// Ends a run whose facts cannot be derived any more.
-async fn until_unreadable(setup: &Setup) -> Evidence {
+/// Ends a run whose facts cannot be derived any more, and one that has failed with `fail-fast`.
+async fn until_cut_off(setup: &Setup) -> Evidence {
     loop {
         setup.cluster.world.sleep(std::time::Duration::from_millis(100)).await;
         // With guests as nodes, the phases after the traffic take long enough to look like a hang.
         setup.report_progress();
         if let Some(why) = setup.scene.shared.unreadable() {
+            return setup.notes().cut_off(&setup.scenario, setup.scene.now(), Default::default(), why);
+        }
+
+        let shared = &setup.scene.shared;
+        let is_judged = |check: &str| shared.behavior().turns_off(check).is_none();
+        if setup.scenario.run.fail_fast && shared.judge(|judge| judge.violated().any(is_judged)) == Some(true) {
+            setup.cluster.world.sleep(AFTER_VIOLATION).await;
+            let why = "`fail-fast` has ended the run before its final checks".to_owned();
             return setup.notes().cut_off(&setup.scenario, setup.scene.now(), Default::default(), why);
         }
     }

@@ -38,6 +38,19 @@ pub struct Options {
     pub status: Arc<Status>,
     #[doc(hidden)]
     pub observer: Option<Arc<dyn Observer>>,
+    #[doc(hidden)]
+    pub overtime: Option<Overtime>,
+}
+
+/// More time for a seed that has missed a deadline.
+#[derive(Clone, Copy, Debug)]
+pub struct Overtime {
+    /// Multiplies the deadlines that the scenario has not set.
+    pub factor: u32,
+    /// Also that of the cleanup, which a run always waits for in full.
+    pub is_for_cleanup: bool,
+    /// Between these times, no fault begins or is healed. The traffic ends after them.
+    pub hold: Option<(checker::SimTime, checker::SimTime)>,
 }
 
 /// Looks at a run from outside its world.

@@ -55,6 +55,7 @@ pub(super) fn report(
         RunEnd::Stuck => cut_off(notes, "all tasks waited for each other"),
     };
     judge(&mut report, scenario, options, clients, evidence, &run.panics);
+    report.timeline.last_waits.clone_from(&notes.waits);
     report
 }
 

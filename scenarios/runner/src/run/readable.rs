@@ -67,7 +67,8 @@ impl<'a> ReadablePartitions<'a> {
 
     /// Waits for the partitions that were not readable to their end.
     pub(super) async fn wait(&mut self) {
-        let give_up = self.setup.admin.mono() + time_limits::open_transactions(&self.setup.scenario);
+        let give_up =
+            self.setup.admin.mono() + self.setup.extended(time_limits::open_transactions(&self.setup.scenario));
         while !self.late().is_empty() && self.setup.admin.mono() < give_up {
             self.setup.cluster.world.sleep(PAUSE).await;
             for partition in self.late() {
@@ -86,7 +87,7 @@ impl<'a> ReadablePartitions<'a> {
 
 /// Waits until the coordinators have ended all transactions, at most until those that began by `began` have timed out.
 pub(super) async fn wait_for_timeouts(setup: &Setup, began: SimTime) {
-    let deadline = began + time_limits::open_transactions(&setup.scenario);
+    let deadline = began + setup.extended(time_limits::open_transactions(&setup.scenario));
     let have_ended = || !setup.scene.shared.view(|view| view.has_open_transactions());
     let _ = setup.cluster.world.wait_for(deadline, Duration::from_millis(100), have_ended).await;
 }

@@ -11,6 +11,7 @@ use scenarios_file::Scenario;
 use sim::HostId;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 pub struct Setup {
     pub scenario: Scenario,
@@ -23,6 +24,7 @@ pub struct Setup {
     /// The runner's own client host. No fault affects it.
     pub admin: SharedEnv,
     pub(super) status: Arc<Status>,
+    pub(super) overtime: Option<super::Overtime>,
     /// See [`super::Clients::follow_scenario`].
     pub(super) clients_follow_scenario: bool,
     pub(super) notes: Arc<Mutex<Notes>>,
@@ -41,6 +43,19 @@ impl Setup {
         let mut seen = LeanSet::new();
         let exists = |name: &str| self.scene.shared.view(|view| view.topic_id(name).is_some());
         self.scenario.all_topics().filter(|topic| exists(&topic.name) && seen.insert(&topic.name)).cloned().collect()
+    }
+
+    /// A limit, with the overtime of this run.
+    pub(super) fn extended(&self, limit: Duration) -> Duration {
+        limit * self.overtime.map_or(1, |overtime| overtime.factor)
+    }
+
+    /// Notes how long one of the waits after the faults takes.
+    pub(super) async fn timed<T>(&self, what: &'static str, wait: impl Future<Output = T>) -> T {
+        let began = self.cluster.world.now();
+        let result = wait.await;
+        self.notes().waits.push((what, self.cluster.world.now().since(began)));
+        result
     }
 
     pub(super) fn note_faults(&self, faults: &Faults<'_>) {

@@ -83,7 +83,16 @@ impl Clients for Workloads {
                     return Ok(traffic.faults);
                 }
                 let next = traffic.conditions.peek().map_or(end, |(time, _)| start + time.0);
-                traffic.run_until((world.now() + PROGRESS).min(next).min(end)).await;
+                let next = (world.now() + PROGRESS).min(next).min(end);
+                let in_world = |at: checker::SimTime| START + Duration::from_nanos(at.0);
+                if let Some((from, to)) = setup.overtime.and_then(|overtime| overtime.hold)
+                    && in_world(from) <= next
+                {
+                    traffic.run_until(in_world(from)).await;
+                    world.sleep(Duration::from_nanos(to.0 - from.0)).await;
+                    return Ok(traffic.faults);
+                }
+                traffic.run_until(next).await;
             }
         })
     }

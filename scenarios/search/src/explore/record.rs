@@ -61,6 +61,9 @@ pub struct Record {
     pub account: Totals,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) assumptions: Vec<reports::Assumption>,
+    /// The longest of its waits that have needed overtime.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) slow: Option<reports::Slow>,
     /// A thread of a guest was switched out by force.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_forced_switch: bool,
@@ -144,6 +147,7 @@ impl Record {
             self.gap = report.timeline.gaps.first().filter(|_| !report.violations.is_empty()).cloned();
         }
         self.assumptions.clone_from(&report.timeline.assumptions);
+        self.slow = report.timeline.slow.iter().max().cloned();
         self.marks.clone_from(&report.marks);
         self.signals.clone_from(&report.signals);
         self.executed.extend(

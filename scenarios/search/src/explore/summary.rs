@@ -137,6 +137,8 @@ pub struct Summary {
     pub executed: BTreeSet<usize>,
     #[doc(hidden)]
     pub reach: reports::reach::Reach,
+    /// The number of runs that have needed overtime, and the slowest wait with the command of its run.
+    pub slow: (u64, Option<(reports::Slow, String)>),
     /// Those of all runs.
     pub assumptions: BTreeSet<reports::Assumption>,
 }
@@ -216,6 +218,9 @@ impl Summary {
         self.assumptions.extend(record.assumptions.iter().cloned());
         while self.assumptions.len() > LISTED_ASSUMPTIONS {
             self.assumptions.pop_last();
+        }
+        if let Some(slow) = record.slow.clone() {
+            self.slow = (self.slow.0 + 1, self.slow.1.take().max(Some((slow, record.reproduce.clone()))));
         }
         self.not_judged.add(&record.not_judged);
         self.passed_with_findings += u64::from(record.is(Verdict::Pass) && !record.allowed.is_empty());
@@ -385,6 +390,13 @@ impl Summary {
         remarks.extend(
             self.never_held().map(|name| format!("This assertion held in no run: {}", broker_types::OneLine(name))),
         );
+        if let (runs, Some((slow, command))) = &self.slow {
+            remarks.push(format!(
+                "Slow, but not stuck: {}. At worst, {}: {command}",
+                counted(*runs, "run"),
+                slow.phrase()
+            ));
+        }
         if interrupted {
             gaps.push("The campaign was interrupted, so it is incomplete.".to_owned());
         }
@@ -487,6 +499,7 @@ impl Summary {
             "verdicts": self.verdicts,
             "failures": self.failures.values().map(group).collect::<Vec<_>>(),
             "kinds": self.tally.kinds(),
+            "slow": self.slow.1.as_ref().map(|(slow, command)| json!({ "runs": self.slow.0, "worst": slow, "reproduce": command })),
             "assumptions": self.assumptions,
             "changed_methods": self.changes(plan).as_ref().map(Changes::json),
             "swarm": (self.drawn > 0).then(|| json!({

@@ -132,6 +132,7 @@ fn expect(scenario: &mut Scenario, allowed: Allowed) {
     (scenario.question, scenario.answer) = (question.to_owned(), "Yes".to_owned());
     scenario.expect.allowed = allowed;
     scenario.run.max_work = Some(MAX_WORK);
+    scenario.run.overtime = true;
 }
 
 /// A drawn scenario with its file.

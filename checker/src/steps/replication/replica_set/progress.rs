@@ -253,7 +253,11 @@ impl ReplicaSet {
             },
         };
         let (offset, since, waited) = late;
+        if waited <= limit.saturating_mul(ctx.overtime.unwrap_or(1)) {
+            return out.slow(COMMIT_PROGRESS, waited);
+        }
         out.find(COMMIT_PROGRESS, ctx, None, Some(at), || {
+            crate::cite::with(|facts| facts.overdue_ns = Some((since.0, since.0 + limit.as_nanos() as u64)));
             let (partition, name) = (ctx.partition_name(self.id), ctx.node_name(leader));
             let (waited, limit) = (waited.as_secs_f64(), limit.as_secs_f64());
             let lines = vec![
