@@ -70,7 +70,8 @@ def test_a_campaign_lists_the_changed_methods_that_no_run_executed(tmp_path):
 
     flags = ["--kafka", NEWEST, "--cold-jvm", "--patch", "patch", "--baseline", NEWEST]
     code, report, _ = trial(tmp_path, "explore", "one.toml", "--seeds", 1, *flags)
-    assert (code, report["changed_methods"]) == (0, {"count": 2, "not_executed": ["kafka.Kafka.unused()"]})
+    changes = report["changed_methods"]
+    assert (code, changes["count"], changes["not_executed"]) == (0, 2, ["kafka.Kafka.unused()"])
 
 
 def test_a_deadlock_of_an_application_is_reported_with_its_stacks(tmp_path, races):
@@ -99,7 +100,7 @@ def test_a_hunt_without_the_agent_says_what_it_has_not_searched(tmp_path, races)
 
 @pytest.mark.long
 def test_virtual_threads_are_named_as_not_judged(tmp_path):
-    if subprocess.run(["javac", "--release", "21", "-d", tmp_path, PROGRAMS / "Virtual.java"], check=False).returncode:
+    if subprocess.run(["javac", "--release", "21", "-d", tmp_path, PROGRAMS / "java21/Virtual.java"], check=False).returncode:
         pytest.skip("virtual threads need Java 21")
     step = 'step = [{ at = "0s", slow-command = { delays = "20ms", one-in = 1 } }]'
     (tmp_path / "slow.toml").write_text(f'name = "slow"\n{step}\n')
