@@ -1,4 +1,4 @@
-//! Which of the methods that a patch or a version has changed were executed.
+//! Which of the methods, lines and branches that a patch or a version has changed were executed.
 
 use crate::text::counted;
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,21 @@ pub struct Changes {
     pub methods: Vec<String>,
     /// Indexes of `methods`.
     pub executed: BTreeSet<usize>,
+    /// What has changed inside those methods.
+    #[serde(default)]
+    pub places: Vec<Place>,
+    /// Indexes of `places`.
+    #[serde(default)]
+    pub reached: BTreeSet<usize>,
+}
+
+/// Code in one line of source, or one side of a condition.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct Place {
+    pub file: String,
+    pub line: u32,
+    /// Its number in the line, from 1; 0 for the line itself.
+    pub condition: u32,
 }
 
 /// `Partition.truncateTo(long, Option)`
@@ -24,7 +39,57 @@ fn without_packages(method: &str) -> String {
     format!("{}({}", &name[start..], arguments.join(", "))
 }
 
+fn listed(names: &[String]) -> String {
+    let shown = names[..names.len().min(LISTED)].join(", ");
+    match names.len().saturating_sub(LISTED) {
+        0 => shown,
+        more => format!("{shown}, and {more} more that the JSON lists"),
+    }
+}
+
 impl Changes {
+    /// Takes what has run. The places are numbered after the methods.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn after(self, numbers: &BTreeSet<usize>) -> Self {
+        let methods = self.methods.len();
+        let reached = numbers.range(methods..).map(|number| number - methods).collect();
+        Changes { executed: numbers.range(..methods).copied().collect(), reached, ..self }
+    }
+
+    /// The reverse of [`Self::after`].
+    #[doc(hidden)]
+    pub fn numbers(&self) -> impl Iterator<Item = usize> {
+        self.executed.iter().copied().chain(self.reached.iter().map(|index| index + self.methods.len()))
+    }
+
+    /// Whether code has changed, and none of it has run.
+    #[must_use]
+    pub fn is_untested(&self) -> bool {
+        !self.methods.is_empty() && if self.places.is_empty() { &self.executed } else { &self.reached }.is_empty()
+    }
+
+    #[must_use]
+    pub fn has_all_run(&self) -> bool {
+        self.not_executed().is_empty() && self.not_reached().is_empty()
+    }
+
+    /// A line has run if any of its code has. If not, it also stands for its conditions.
+    fn not_reached(&self) -> Vec<String> {
+        let reached: BTreeSet<&Place> = self.reached.iter().filter_map(|index| self.places.get(*index)).collect();
+        let open = self.places.iter().enumerate().filter(|(index, _)| !self.reached.contains(index));
+        let name = |place: &Place| {
+            let Place { file, line, condition } = place;
+            match (condition, reached.contains(&Place { condition: 0, ..place.clone() })) {
+                (0, false) => Some(format!("{file}:{line}")),
+                (0, true) | (_, false) => None,
+                _ if reached.contains(place) => Some(format!("one side of condition {condition} in {file}:{line}")),
+                _ => Some(format!("condition {condition} in {file}:{line}")),
+            }
+        };
+        open.map(|(_, place)| place).collect::<BTreeSet<_>>().into_iter().filter_map(name).collect()
+    }
+
     fn not_executed(&self) -> Vec<&String> {
         self.methods
             .iter()
@@ -39,18 +104,19 @@ impl Changes {
     pub fn sentence(&self, subject: &str) -> String {
         let (open, all) = (self.not_executed(), self.methods.len());
         let executed = format!("{subject} executed {} of {}.", all - open.len(), counted(all as u64, "changed method"));
-        let names = open.iter().take(LISTED).map(|name| without_packages(name)).collect::<Vec<_>>().join(", ");
-        match open.len() {
+        let methods: Vec<String> = open.iter().map(|name| without_packages(name)).collect();
+        let methods = if open.is_empty() { String::new() } else { format!(" Not executed: {}.", listed(&methods)) };
+        match &self.not_reached()[..] {
             _ if all == 0 => "No method of Apache Kafka has new code.".to_owned(),
-            0 => executed,
-            1..=LISTED => format!("{executed} Not executed: {names}."),
-            count => format!("{executed} Not executed: {names}, and {} more that the JSON lists.", count - LISTED),
+            [] if self.places.is_empty() || !open.is_empty() => executed + &methods,
+            [] => format!("{executed} Each changed line and branch has run."),
+            places => format!("{executed}{methods} These changes never ran: {}.", listed(places)),
         }
     }
 
     #[must_use]
     pub fn json(&self) -> Value {
-        json!({ "count": self.methods.len(), "not_executed": self.not_executed() })
+        json!({ "count": self.methods.len(), "not_executed": self.not_executed(), "not_reached": self.not_reached() })
     }
 }
 
@@ -59,10 +125,22 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_method_that_was_entered_is_untested_until_its_changed_line_runs() {
+        let places = [0, 1, 1, 2, 2].map(|condition| Place { file: "A.java".to_owned(), line: 7, condition }).into();
+        let changes = Changes { methods: vec!["k.A.one()".to_owned()], places, ..Changes::default() };
+        let [entered, partly, wholly] = [1, 3, 6].map(|count| changes.clone().after(&(0..count).collect()));
+
+        assert!(entered.is_untested() && !partly.is_untested() && !partly.has_all_run() && wholly.has_all_run());
+        assert_eq!(entered.not_reached(), ["A.java:7"]);
+        assert_eq!(partly.not_reached(), ["one side of condition 1 in A.java:7", "condition 2 in A.java:7"]);
+    }
+
+    #[test]
     fn the_methods_that_never_ran_are_named() {
         let changes = Changes {
             methods: ["k.A.one()", "k.log.B.two(long, scala.Option)"].map(str::to_owned).into(),
             executed: [0].into(),
+            ..Changes::default()
         };
         assert_eq!(
             changes.sentence("The runs"),

@@ -36,6 +36,10 @@ pub struct Kafka {
     pub patched_classes: usize,
     /// With the agent, and a patch or an older version to compare with.
     pub changes: Option<Changes>,
+    /// With `--record-branches`, the hashes of those that the nodes have reached.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub branches: Vec<u32>,
     /// The probes that found no target. `None` without the agent.
     pub missing_probes: Option<Vec<String>>,
     /// The version of Java.

@@ -102,7 +102,10 @@ pub(crate) fn program(kafka: &Apache, class: &str, host: (String, Ipv4Addr), fil
     let agent =
         kafka.agent.as_ref().map(|agent| format!("-javaagent:{}=node,{}", kafka.shown(AGENT), agent.probes.join(",")));
     let changed = kafka.agent.iter().map(|agent| {
-        ("changed-methods".to_owned(), agent.changed_methods.as_deref().unwrap_or_default().join("\n").into_bytes())
+        let places = agent.changed_places.iter().map(|(point, _)| point);
+        let points = agent.changed_methods.iter().flatten().chain(places).map(String::as_str);
+        let lines: Vec<&str> = points.chain(kafka.tuning.record_branches.then_some("*")).collect();
+        ("changed-methods".to_owned(), lines.join("\n").into_bytes())
     });
     Program {
         command: [&*kafka.java]

@@ -34,8 +34,9 @@ pub(super) struct Output {
     /// Gets each line at once, so that a run that never finishes leaves them.
     pub(super) file: Option<std::fs::File>,
     pub(super) failures: Failures,
-    /// The numbers of the changed methods that they have run.
+    /// The numbers of the changed methods and places that they have run.
     pub(super) executed: BTreeSet<usize>,
+    pub(super) branches: BTreeSet<u32>,
 }
 
 pub(super) struct Node<'a> {
@@ -196,6 +197,7 @@ impl sim_guest::Host for Process<'_> {
         };
         match line.split_once('\t') {
             Some(("ran", method)) => self.node.output().executed.extend(method.parse::<usize>()),
+            Some(("branch", hash)) => self.node.output().branches.extend(hash.parse::<u32>()),
             Some(("broken", why)) => {
                 let (node, why) = (node_name(start.node), why.replace('\t', ": "));
                 start.shared.give_up(format!("the Java agent of {node} has failed at {why:.300}; try --no-agent"));

@@ -6,7 +6,6 @@ use broker_env::Task;
 use broker_types::observation::FeatureChanged;
 use checker::{Insight, Rule};
 use reports::RunReport;
-use reports::changes::Changes;
 use scenarios_file::Scenario;
 use scenarios_machine::Machine;
 use scenarios_runner::cluster::derived::{self, Signs};
@@ -138,8 +137,8 @@ impl NodeSoftware for ApacheNodes {
 
     fn add_logs(&self, report: &mut RunReport) {
         let mut logs = self.kafka.describe(std::mem::take(&mut self.output().logs));
-        logs.changes =
-            self.kafka.changed_methods().map(|methods| Changes { methods, executed: self.output().executed.clone() });
+        logs.changes = self.kafka.changes().map(|changes| changes.after(&self.output().executed));
+        logs.branches = std::mem::take(&mut self.output().branches).into_iter().collect();
         report.timeline.application.extend(logs.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
         let remarks = logs.remarks(scenarios_runner::cluster::node_name);
         report.timeline.application.extend(remarks);

@@ -83,6 +83,13 @@ impl Apache {
         for key in scenario.all_topics().flat_map(|topic| topic.config.keys()).filter(|key| !self.has_topic_key(key)) {
             refuse(format!("the setting `{key}`"), "its topics have no such key");
         }
+        for step in &scenario.steps {
+            if let Action::DelayThreads(fault) = &step.action
+                && let Some((site, why)) = self.unknown_site(&fault.threads.sites)
+            {
+                refuse(format!("the site `{site}`"), &why);
+            }
+        }
         if self.may_roll_back_too_late(scenario) {
             refuse(
                 "a rollback after `upgrade-features`".to_owned(),

@@ -183,7 +183,7 @@ pub(super) fn image(kafka: &Apache, machine: &Machine) -> Result<PathBuf, Box<dy
         class_path,
         jars,
         tuning.jvm_flags(),
-        agent,
+        (agent, tuning.record_branches),
     );
     let (folder, key) = (cache()?.join("images"), xxhash_rust::xxh3::xxh3_64(format!("{parts:?}").as_bytes()));
     let [image, list] = ["image", "json"].map(|kind| folder.join(format!("{key:016x}.{kind}")));

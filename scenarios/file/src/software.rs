@@ -1,5 +1,6 @@
 //! The choice of a broker, as plain data. Only the command line makes it.
 
+use reports::changes::{Changes, Place};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -40,19 +41,33 @@ pub struct Installation {
 }
 
 /// The Java agent, as it fits one installation.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Agent {
     pub jar: String,
     /// Those that find their targets.
     pub probes: Vec<String>,
     /// `None` if there is no older code to compare with.
     pub changed_methods: Option<Vec<String>>,
+    /// Their changed lines and branches, each with the agent's name for it.
+    pub changed_places: Vec<(String, Place)>,
+    /// The hashes of the branches of the older code in those methods, each with a weight.
+    pub near_changes: Vec<(u32, u32)>,
+    /// All bytecode and all resources are those of the older code.
+    pub is_unchanged: bool,
 }
 
 impl Installation {
     /// Those of the version that gets the patches.
     pub fn changed_methods(&self) -> Option<Vec<String>> {
         self.upgrade.as_deref().unwrap_or(self).agent.as_ref()?.changed_methods.clone()
+    }
+
+    /// The same with their lines and branches, before any run.
+    pub fn changes(&self) -> Option<Changes> {
+        let agent = self.upgrade.as_deref().unwrap_or(self).agent.as_ref()?;
+        let places = agent.changed_places.iter().map(|(_, place)| place.clone()).collect();
+        Some(Changes { methods: self.changed_methods()?, places, ..Changes::default() })
     }
 }
 
@@ -65,6 +80,9 @@ pub struct Tuning {
     /// The value of `--changes-since`.
     pub changes_since: Option<String>,
     pub no_agent: bool,
+    /// The agent reports each branch that a node reaches.
+    #[serde(default)]
+    pub record_branches: bool,
     pub jvm_options: Vec<String>,
     /// Each logger with its level.
     pub log_levels: Vec<(String, String)>,
@@ -152,7 +170,8 @@ impl Tuning {
             .iter()
             .filter(|_| !self.no_agent)
             .flat_map(|given| ["--changes-since".to_owned(), as_value(given)]);
-        upgrade.chain(patches).chain(older).chain(self.jvm_flags()).collect()
+        let branches = self.record_branches.then(|| "--record-branches".to_owned());
+        upgrade.chain(patches).chain(older).chain(branches).chain(self.jvm_flags()).collect()
     }
 
     /// The same without the upgrade and the patches, which the hashes of the jars cover wherever they are.

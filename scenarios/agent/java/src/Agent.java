@@ -85,8 +85,8 @@ public final class Agent implements ClassFileTransformer {
         ClassNode type = new ClassNode();
         reader.accept(type, 0);
 
-        // Delays come first, so that none is between a report and its write.
-        if (!(Sites.insert(type) | Hooks.insert(type) | Coverage.insert(type))) {
+        // Points are counted in the original code. Delays come before hooks, so that none is between a report and its write.
+        if (!(Coverage.insert(type) | Sites.insert(type) | Hooks.insert(type))) {
             return null;
         }
         ClassWriter writer = new ClassWriter(reader, ClassWriter.COMPUTE_MAXS);

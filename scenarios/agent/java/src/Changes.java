@@ -7,12 +7,14 @@ import java.nio.file.FileVisitOption;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.Paths;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
+import java.util.Iterator;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.objectweb.asm.ClassReader;
@@ -24,65 +26,140 @@ import org.objectweb.asm.commons.Remapper;
 import org.objectweb.asm.tree.ClassNode;
 import org.objectweb.asm.tree.MethodNode;
 
-/** Prints the methods of Kafka whose code is new in the second of two class paths. It runs outside the simulated world. */
+/**
+ * Prints what is new in the second of two class paths. It runs outside the simulated world.
+ *
+ * <p>Each line has tabs between its parts: "method" and its name; "place", a point, its file, its line and its condition; "near", the
+ * hash of a point of the older code and its weight; or "differs" if anything does, apart from line numbers and names of variables.
+ */
 public final class Changes {
+    /** A condition in a changed line says this much more about a scenario than another one of its method. */
+    private static final int OF_CHANGED_LINE = 4;
+
     /** Compilers number lambdas, so one more of them renames all later ones. */
     private static final Remapper WITHOUT_NUMBERS = new Remapper(Opcodes.ASM9) {
         @Override
         public String mapMethodName(String owner, String name, String descriptor) {
-            return name.indexOf('$') < 0 ? name : name.replaceAll("\\$\\d+", "");
+            return withoutNumbers(name);
         }
     };
 
     private Changes() {
     }
 
+    static String withoutNumbers(String name) {
+        return name.indexOf('$') < 0 ? name : name.replaceAll("\\$\\d+", "");
+    }
+
     public static void main(String[] classPaths) throws IOException {
-        Map<String, Path> before = classes(classPaths[0]);
-        for (Map.Entry<String, Path> after : classes(classPaths[1]).entrySet()) {
-            Path old = before.get(after.getKey());
-            between(old == null ? null : Files.readAllBytes(old), Files.readAllBytes(after.getValue())).forEach(System.out::println);
+        Map<String, Path> before = files(classPaths[0]);
+        Map<String, Path> after = files(classPaths[1]);
+        boolean differs = !before.keySet().equals(after.keySet());
+        for (Map.Entry<String, Path> file : after.entrySet()) {
+            String name = file.getKey();
+            byte[] old = before.containsKey(name) ? Files.readAllBytes(before.get(name)) : null;
+            byte[] own = Files.readAllBytes(file.getValue());
+            if (Arrays.equals(old, own)) {
+                continue;
+            }
+
+            boolean isOfKafka = name.endsWith(".class") && Agent.isOfKafka(name);
+            differs = differs || !isOfKafka || !Arrays.equals(withoutDebugging(old), withoutDebugging(own));
+            if (isOfKafka) {
+                between(old, own).forEach(System.out::println);
+            }
         }
+        System.out.println(differs ? "differs" : "");
+    }
+
+    private static byte[] withoutDebugging(byte[] bytes) {
+        ClassWriter writer = new ClassWriter(0);
+        read(bytes, ClassReader.SKIP_DEBUG).accept(writer);
+        return writer.toByteArray();
     }
 
     /** As in Java, the first copy of a class counts. */
-    private static Map<String, Path> classes(String classPath) throws IOException {
+    static Map<String, Path> files(String classPath) throws IOException {
         Map<String, Path> classes = new TreeMap<>();
         for (String entry : classPath.split(":")) {
             Path place = Paths.get(entry);
             Path root = Files.isDirectory(place) ? place : FileSystems.newFileSystem(place, (ClassLoader) null).getPath("/");
             try (Stream<Path> files = Files.walk(root, FileVisitOption.FOLLOW_LINKS)) {
-                files.forEach(file -> classes.putIfAbsent(root.relativize(file).toString(), file));
+                files.filter(Files::isRegularFile).forEach(file -> classes.putIfAbsent(root.relativize(file).toString(), file));
             }
         }
-        classes.keySet().removeIf(name -> !name.endsWith(".class") || !Agent.isOfKafka(name));
+        // These only name the build.
+        classes.keySet().removeIf(name -> name.equals("META-INF/MANIFEST.MF") || name.endsWith("-version.properties"));
         return classes;
     }
 
     /** Compares two copies of a class. The first is null if the class is new. */
-    static Set<String> between(byte[] before, byte[] after) {
-        Set<String> changed = new TreeSet<>();
-        if (Arrays.equals(before, after)) {
-            return changed;
-        }
+    static List<String> between(byte[] before, byte[] after) {
+        ClassNode type = read(after, 0);
+        List<MethodNode> former = before == null ? new ArrayList<>() : read(before, 0).methods;
+        List<MethodNode> removed = before == null ? former : onlyIn(before, after);
+        List<String> printed = new ArrayList<>();
 
-        Set<ByteBuffer> known = new HashSet<>();
-        if (before != null) {
-            read(before).methods.forEach(method -> known.add(codeOf(method)));
-        }
-        ClassNode type = read(after);
-        for (MethodNode method : type.methods) {
-            boolean hasOwnCode = method.instructions.size() > 0 && (method.access & Opcodes.ACC_BRIDGE) == 0;
-            if (hasOwnCode && !known.contains(codeOf(method))) {
-                changed.add(nameOf(type, method));
+        for (MethodNode method : onlyIn(after, before)) {
+            String name = nameOf(type, method);
+            MethodNode old = removed.stream().filter(other -> isAlike(method, other)).findFirst().orElse(new MethodNode());
+            List<Line> lines = Line.of(name, method);
+            List<Line> oldLines = Line.of(removed.remove(old) ? nameOf(type, old) : "", old);
+
+            printed.add("method\t" + name);
+            Line.differing(lines, oldLines).forEach(line -> addPlaces(printed, type, line));
+            addNear(printed, Line.differing(oldLines, lines), OF_CHANGED_LINE);
+            for (MethodNode other : former) {
+                // A changed value often shows only in a lambda of its method.
+                if (isAlike(method, other) || other.name.contains("$" + method.name + "$")) {
+                    printed.add("near\t" + Coverage.hash(nameOf(type, other)) + "\t1");
+                    addNear(printed, Line.of(nameOf(type, other), other), 1);
+                }
             }
         }
-        return changed;
+        return printed;
     }
 
-    private static ClassNode read(byte[] bytes) {
+    private static boolean isAlike(MethodNode method, MethodNode other) {
+        return withoutNumbers(method.name).equals(withoutNumbers(other.name)) && method.desc.equals(other.desc);
+    }
+
+    private static void addPlaces(List<String> printed, ClassNode type, Line line) {
+        String place = "\t" + (type.sourceFile == null ? type.name : type.sourceFile) + "\t" + line.number + "\t";
+        printed.add("place\t" + line.point() + place + 0);
+        for (int side = 0; side < 2 * line.conditions.size(); side++) {
+            printed.add("place\t" + line.side(side / 2, side % 2 == 0) + place + (side / 2 + 1));
+        }
+    }
+
+    private static void addNear(List<String> printed, List<Line> lines, int weight) {
+        for (Line line : lines) {
+            for (int side = 0; side < 2 * line.conditions.size(); side++) {
+                printed.add("near\t" + Coverage.hash(line.side(side / 2, side % 2 == 0)) + "\t" + weight);
+            }
+        }
+    }
+
+    /** The methods whose code the other copy lacks. That one can be null. */
+    private static List<MethodNode> onlyIn(byte[] own, byte[] other) {
+        Set<ByteBuffer> known = new HashSet<>();
+        if (other != null) {
+            read(other, ClassReader.SKIP_DEBUG).methods.forEach(method -> known.add(codeOf(method)));
+        }
+
+        List<MethodNode> found = new ArrayList<>();
+        Iterator<MethodNode> bare = read(own, ClassReader.SKIP_DEBUG).methods.iterator();
+        for (MethodNode method : read(own, 0).methods) {
+            if (!known.contains(codeOf(bare.next())) && method.instructions.size() > 0 && (method.access & Opcodes.ACC_BRIDGE) == 0) {
+                found.add(method);
+            }
+        }
+        return found;
+    }
+
+    private static ClassNode read(byte[] bytes, int skipped) {
         ClassNode type = new ClassNode();
-        new ClassReader(bytes).accept(type, ClassReader.SKIP_DEBUG | ClassReader.SKIP_FRAMES);
+        new ClassReader(bytes).accept(type, skipped | ClassReader.SKIP_FRAMES);
         return type;
     }
 

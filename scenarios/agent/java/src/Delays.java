@@ -58,6 +58,16 @@ public final class Delays {
         }
     }
 
+    /** The same where a field with a collection was read. */
+    public static void at(Object collection, String site) {
+        if (isActive && collection != null) {
+            String type = collection.getClass().getName();
+            if (type.startsWith("java.util.concurrent.") || type.startsWith("java.util.Collections$Synchronized")) {
+                maybeSleep(site);
+            }
+        }
+    }
+
     private static void maybeSleep(String site) {
         for (Map.Entry<String, Delays> fault : FAULTS.entrySet()) {
             int millis = fault.getValue().visit(site);

@@ -1,7 +1,13 @@
 package kafkatrial.agent;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.HashSet;
+import java.util.Map;
 import java.util.Set;
+import java.util.regex.Pattern;
+import org.objectweb.asm.ClassReader;
 import org.objectweb.asm.Opcodes;
 import org.objectweb.asm.Type;
 import org.objectweb.asm.tree.AbstractInsnNode;
@@ -9,6 +15,7 @@ import org.objectweb.asm.tree.ClassNode;
 import org.objectweb.asm.tree.FieldInsnNode;
 import org.objectweb.asm.tree.FieldNode;
 import org.objectweb.asm.tree.InsnList;
+import org.objectweb.asm.tree.InsnNode;
 import org.objectweb.asm.tree.LdcInsnNode;
 import org.objectweb.asm.tree.LineNumberNode;
 import org.objectweb.asm.tree.MethodInsnNode;
@@ -18,10 +25,30 @@ import org.objectweb.asm.tree.MethodNode;
  * The places at which a thread can be delayed. As in Fray, these are the operations by which threads synchronize: in a program
  * without data races, only their order matters.
  */
-final class Sites {
+public final class Sites {
     private static final String CONCURRENT = "java/util/concurrent/";
+    private static final Pattern COLLECTION = Pattern.compile("Ljava/util/((Sorted|Navigable)?(Map|Set)|Collection|List|Queue|Deque);");
 
     private Sites() {
+    }
+
+    /** Prints each site of Kafka on a class path. It runs outside the simulated world. */
+    public static void main(String[] classPath) throws IOException {
+        for (Map.Entry<String, Path> file : Changes.files(classPath[0]).entrySet()) {
+            if (!file.getKey().endsWith(".class") || !Agent.isOfKafka(file.getKey())) {
+                continue;
+            }
+            ClassNode type = new ClassNode();
+            new ClassReader(Files.readAllBytes(file.getValue())).accept(type, 0);
+            insert(type);
+            type.methods.forEach(method -> method.instructions.forEach(Sites::print));
+        }
+    }
+
+    private static void print(AbstractInsnNode instruction) {
+        if (instruction instanceof MethodInsnNode && ((MethodInsnNode) instruction).owner.equals(Type.getInternalName(Delays.class))) {
+            System.out.println(((LdcInsnNode) instruction.getPrevious()).cst);
+        }
     }
 
     /** Returns whether the class has any. */
@@ -54,6 +81,8 @@ final class Sites {
                 FieldInsnNode field = (FieldInsnNode) one;
                 if (volatiles.contains(field.name) && field.owner.equals(owner) && !method.name.equals("<init>")) {
                     method.instructions.insertBefore(one, delay(owner, line));
+                } else if (readsCollection(field)) {
+                    method.instructions.insert(one, delayIfConcurrent(owner, line));
                 }
             } else if (one instanceof MethodInsnNode && handsOver((MethodInsnNode) one)) {
                 // The other thread can also overtake this one.
@@ -64,6 +93,19 @@ final class Sites {
             }
         }
         return method.instructions.size() > size;
+    }
+
+    /** The declared type of such a field does not tell whether its collection is a concurrent one. */
+    private static boolean readsCollection(FieldInsnNode field) {
+        boolean isRead = field.getOpcode() == Opcodes.GETFIELD || field.getOpcode() == Opcodes.GETSTATIC;
+        return isRead && field.desc.startsWith("Ljava/util/") && COLLECTION.matcher(field.desc).matches();
+    }
+
+    private static InsnList delayIfConcurrent(String owner, int line) {
+        InsnList code = delay(owner, line);
+        code.insert(new InsnNode(Opcodes.DUP));
+        ((MethodInsnNode) code.getLast()).desc = "(Ljava/lang/Object;Ljava/lang/String;)V";
+        return code;
     }
 
     /** Whether a call passes work or a result between threads. */

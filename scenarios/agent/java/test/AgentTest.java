@@ -68,6 +68,10 @@ class AgentTest {
         return asList(reports.toString().split("\n")).stream().filter(line -> line.startsWith(start)).count();
     }
 
+    private static List<String> second(String first, List<String> printed) {
+        return asList(printed.stream().filter(line -> line.startsWith(first)).map(line -> line.split("\t")[1]).toArray(String[]::new));
+    }
+
     @BeforeEach
     void connect() {
         World.connect(reports);
@@ -136,7 +140,7 @@ class AgentTest {
         byte[] original = sample(method -> { });
         assertTrue(Changes.between(original, sample(method -> ((LineNumberNode) method.instructions.get(1)).line++)).isEmpty());
         byte[] patched = sample(method -> method.instructions.insert(new InsnNode(Opcodes.NOP)));
-        List<String> changed = new ArrayList<>(Changes.between(original, patched));
+        List<String> changed = second("method", Changes.between(original, patched));
         assertEquals(asList(Sample.class.getName() + ".applyAsLong(long)"), changed);
 
         Coverage.watch(changed);
@@ -147,6 +151,20 @@ class AgentTest {
         assertEquals(0, count("ran"));
         sample.andThen(sample).applyAsLong(1);
         assertEquals(1, count("ran\t0"));
+    }
+
+    @Test
+    void onlyTheChangedLineIsWatchedAndEachSideOfItsConditionCounts() throws Exception {
+        byte[] older = sample(method -> method.instructions.insert(method.instructions.get(2), new InsnNode(Opcodes.NOP)));
+        List<String> printed = Changes.between(older, sample(method -> { }));
+        String name = second("method", printed).get(0);
+        List<String> points = new ArrayList<>(second("place", printed));
+        assertEquals(asList(name + "@0", name + "+0", name + "-0"), points);
+
+        points.add(name);
+        Coverage.watch(points);
+        changedSample().applyAsLong(1);
+        assertEquals(asList(1L, 0L, 1L), asList(count("ran\t0"), count("ran\t1"), count("ran\t2")));
     }
 
     @Test

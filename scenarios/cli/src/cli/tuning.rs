@@ -11,16 +11,19 @@ const LEVELS: [&str; 4] = ["WARN", "INFO", "DEBUG", "TRACE"];
 pub(crate) struct TuningArgs {
     /// The version of Apache Kafka that the step `upgrade` installs. It gets the patches. The swarm and `hunt` then draw upgrades.
     #[arg(long, value_name = "VERSION|DIR", requires = "kafka")]
-    upgrade_to: Option<String>,
+    pub(crate) upgrade_to: Option<String>,
     /// Puts the classes of a jar or a folder before those of Apache Kafka. Can be repeated.
     #[arg(long = "patch", value_name = "JAR|DIR", requires = "kafka")]
     patches: Vec<String>,
-    /// Lists the methods that have changed since this Apache Kafka and that no run executed. Default: that of --baseline.
+    /// Lists the lines and branches that have changed since this Apache Kafka and that no run executed. Default: that of --baseline.
     #[arg(long, value_name = "VERSION|DIR", requires = "kafka", conflicts_with = "no_agent")]
     pub(crate) changes_since: Option<String>,
     /// Runs Java without our agent: no thread is delayed, and fewer checks are on for Apache Kafka.
     #[arg(long)]
     pub(crate) no_agent: bool,
+    /// Lets the agent report each branch of Apache Kafka. `verify` keeps them, to choose the scenarios for a patch.
+    #[arg(long, requires = "kafka", hide = true)]
+    pub(crate) record_branches: bool,
     /// Adds an option to the JVMs of Apache Kafka, such as -Xmx512m or -ea. Can be repeated.
     #[arg(long = "jvm-option", value_name = "OPTION", requires = "kafka", allow_hyphen_values = true)]
     #[arg(value_parser = parse_jvm_option)]
@@ -31,8 +34,10 @@ pub(crate) struct TuningArgs {
 }
 
 impl From<TuningArgs> for Tuning {
-    fn from(TuningArgs { upgrade_to, patches, changes_since, no_agent, jvm_options, log_levels }: TuningArgs) -> Self {
-        Tuning { upgrade_to, patches, changes_since, no_agent, jvm_options, log_levels }
+    fn from(
+        TuningArgs { upgrade_to, patches, changes_since, no_agent, record_branches, jvm_options, log_levels }: TuningArgs,
+    ) -> Self {
+        Tuning { upgrade_to, patches, changes_since, no_agent, record_branches, jvm_options, log_levels }
     }
 }
 

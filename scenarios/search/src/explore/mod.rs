@@ -11,6 +11,7 @@
 //! shard's file is a list of these records, and a [`Summary`] is their sum.
 
 pub mod crash_points;
+mod demands;
 mod done;
 pub mod engines;
 mod executor;
@@ -26,6 +27,8 @@ mod tests;
 mod variant_file;
 pub mod worker;
 
+pub use demands::Demands;
+pub(crate) use demands::Part;
 pub use done::{Done, Ending};
 pub use executor::{Executor, Repeated, Scenarios, Source};
 pub use plan::{Identity, interleaved};

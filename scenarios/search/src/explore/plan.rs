@@ -131,6 +131,11 @@ pub struct Identity {
     pub is_hunt: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_only_storms: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changed_places: Vec<reports::changes::Place>,
+    /// Only `trial verify` has them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub demands: Option<super::Demands>,
 }
 
 impl Identity {
@@ -166,6 +171,8 @@ impl Identity {
 impl Plan {
     #[doc(hidden)]
     pub fn identity(&self) -> Identity {
+        let changes =
+            self.scenarios.first().and_then(|first| first.scenario.cluster.software.apache.as_ref()?.changes());
         Identity {
             campaign: self.campaign,
             runs: self.runs,
@@ -174,10 +181,9 @@ impl Plan {
             is_hunt: false,
             has_only_storms: self.scenarios.iter().any(Named::has_only_storms),
             shard: self.shard,
-            changed_methods: self
-                .scenarios
-                .first()
-                .and_then(|one| one.scenario.cluster.software.apache.as_ref()?.changed_methods()),
+            changed_methods: changes.as_ref().map(|changes| changes.methods.clone()),
+            changed_places: changes.map(|changes| changes.places).unwrap_or_default(),
+            demands: None,
             kafka: self.scenarios.first().map(|one| one.scenario.cluster.software.identity()).unwrap_or_default(),
             bug: self.bug.map(|bug| bug.id().to_owned()),
             scenarios: self.scenarios.iter().map(|one| one.named.clone()).collect(),

@@ -67,9 +67,14 @@ pub struct Record {
     /// A thread of a guest was switched out by force.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_forced_switch: bool,
-    /// The numbers of the changed methods of Apache Kafka that it executed.
+    /// The numbers of the changed methods and places of Apache Kafka that it executed.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) executed: BTreeSet<usize>,
+    /// With `--record-branches`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) branches: Vec<u32>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_cut_short: bool,
     /// See [`kinds_of`]. Any other unexpected verdict is one kind. A run that is not reliable has none, so no gate excuses it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) kinds: BTreeMap<String, bool>,
@@ -151,8 +156,10 @@ impl Record {
         self.marks.clone_from(&report.marks);
         self.signals.clone_from(&report.signals);
         self.executed.extend(
-            report.timeline.kafka.iter().flat_map(|kafka| &kafka.changes).flat_map(|changes| &changes.executed),
+            report.timeline.kafka.iter().flat_map(|kafka| &kafka.changes).flat_map(reports::changes::Changes::numbers),
         );
+        self.branches.extend(report.timeline.kafka.iter().flat_map(|kafka| &kafka.branches));
+        self.is_cut_short = report.is_cut_short();
         self.account = Totals::from(&*report.account());
         if let Some(problem) = self.problem.as_mut().filter(|_| !report.timeline.observed.is_empty()) {
             problem.story = reports::terminal::story_with_account(report);

@@ -451,8 +451,9 @@ impl Summary {
         report
     }
 
-    fn changes(&self, plan: &Identity) -> Option<Changes> {
-        Some(Changes { methods: plan.changed_methods.clone()?, executed: self.executed.clone() })
+    pub(crate) fn changes(&self, plan: &Identity) -> Option<Changes> {
+        let places = plan.changed_places.clone();
+        Some(Changes { methods: plan.changed_methods.clone()?, places, ..Changes::default() }.after(&self.executed))
     }
 
     /// The campaign as JSON.

@@ -1,0 +1,42 @@
+//! What a pass of `trial verify` needs. Its shards store this, so that a merge needs nothing else.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Part {
+    Determinism,
+    Regressions,
+    Catalog,
+    Swarm,
+}
+
+impl Part {
+    pub(crate) const ALL: [Part; 4] = [Part::Determinism, Part::Regressions, Part::Catalog, Part::Swarm];
+
+    pub(crate) fn name(self) -> &'static str {
+        ["determinism", "regressions", "catalog", "swarm"][self as usize]
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
+pub struct Demands {
+    /// The part of each needed run, by its number.
+    pub(crate) runs: Vec<Part>,
+    /// The checks that this broker has.
+    pub(crate) checks: Vec<String>,
+    /// The number of scenarios that it cannot run.
+    pub(crate) left_out: u64,
+    /// Each changed line and branch must run.
+    pub needs_all_changes: bool,
+    /// The tested code is that of the baseline.
+    pub is_unchanged: bool,
+    /// What is tested.
+    pub build: String,
+}
+
+impl Demands {
+    pub(crate) fn part_of(&self, k: u64) -> Part {
+        usize::try_from(k).ok().and_then(|k| self.runs.get(k).copied()).unwrap_or(Part::Swarm)
+    }
+}
