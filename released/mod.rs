@@ -58,7 +58,10 @@ pub fn assert_flags_kept(program: &str, help_of: impl Fn(Vec<&str>) -> String) {
         let whole = Some(release.join(format!("{program}-help.json"))).filter(|file| file.exists());
         for (command, released) in json(&whole.unwrap_or(dir.path().join("help.json"))).as_object().unwrap() {
             let help = help_of(command.split_whitespace().collect());
-            assert_kept(&format!("`{program} {command}`"), &flags(released.as_str().unwrap()), &flags(&help));
+            let mut released = flags(released.as_str().unwrap());
+            // A verdict after a fixed time depended on the machine. The changelog has this correction.
+            released.retain(|flag| command != "verify" || flag != "--time default: 30m");
+            assert_kept(&format!("`{program} {command}`"), &released, &flags(&help));
         }
     }
 }

@@ -121,7 +121,7 @@ impl NotJudged {
         }
     }
 
-    fn summary(&self) -> Option<String> {
+    pub(crate) fn summary(&self) -> Option<String> {
         let cases = self.cases.iter().map(|(reason, count)| format!("{} ({reason})", counted(*count, "case")));
         (self.runs > 0)
             .then(|| format!("Not judged in {}: {}.", counted(self.runs, "run"), Vec::from_iter(cases).join(", ")))
@@ -231,6 +231,28 @@ pub struct Guarantee {
 /// A summary of at most 30 lines. The kinds of a gate, the assumptions and the accounts come in addition, and the inconclusive runs and the faults of the swarm.
 #[must_use]
 pub fn text(report: &CampaignReport) -> String {
+    let mut text = failures_text(report);
+    let _ = writeln!(text, "{}", result(report));
+    let (repeated, different) = report.repeated;
+    let repeated = counted(repeated, "run");
+    if !report.has_outside_clients {
+        let _ = writeln!(text, "{repeated} repeated in another process, {different} with another fingerprint");
+    }
+    report.gaps.iter().chain(&report.remarks).for_each(|remark| text.push_str(&format!("{remark}\n")));
+    for note in notes(report).iter().map(|note| wrapped(note, 0)) {
+        if text.lines().count() + note.lines().count() >= LINES {
+            text.push_str("… and more; --format json lists all allowed findings and all checks that were turned off\n");
+            break;
+        }
+        let _ = writeln!(text, "{note}");
+    }
+    text += &crate::assumptions::text(&report.assumptions, Some("--format json"), 0);
+    text += &accounts::text(report);
+    text.extend((report.drawn > 0).then(|| swarm_text(report)));
+    text + &crate::kinds::text(&report.kinds)
+}
+
+pub(crate) fn failures_text(report: &CampaignReport) -> String {
     let mut text = String::new();
     for failure in report.failures.iter().take(DESCRIBED) {
         let runs = counted(failure.count, "run");
@@ -252,24 +274,7 @@ pub fn text(report: &CampaignReport) -> String {
     if others.len() > NAMED {
         let _ = writeln!(text, "      and {}", counted((others.len() - NAMED) as u64, "more failure"));
     }
-    let _ = writeln!(text, "{}", result(report));
-    let (repeated, different) = report.repeated;
-    let repeated = counted(repeated, "run");
-    if !report.has_outside_clients {
-        let _ = writeln!(text, "{repeated} repeated in another process, {different} with another fingerprint");
-    }
-    report.gaps.iter().chain(&report.remarks).for_each(|remark| text.push_str(&format!("{remark}\n")));
-    for note in notes(report).iter().map(|note| wrapped(note, 0)) {
-        if text.lines().count() + note.lines().count() >= LINES {
-            text.push_str("… and more; --format json lists all allowed findings and all checks that were turned off\n");
-            break;
-        }
-        let _ = writeln!(text, "{note}");
-    }
-    text += &crate::assumptions::text(&report.assumptions, Some("--format json"), 0);
-    text += &accounts::text(report);
-    text.extend((report.drawn > 0).then(|| swarm_text(report)));
-    text + &crate::kinds::text(&report.kinds)
+    text
 }
 
 fn swarm_text(report: &CampaignReport) -> String {

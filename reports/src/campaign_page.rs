@@ -143,6 +143,12 @@ pub(crate) fn guarantees(report: &CampaignReport) -> Vec<GuaranteeLine> {
 }
 
 impl GuaranteeLine {
+    /// Its check and the number of good cases, unless a run has violated it.
+    pub(crate) fn held(&self) -> Option<(&'static str, u64)> {
+        (self.violated_runs == 0 && self.cases > self.allowed_findings)
+            .then(|| (self.check, self.cases - self.allowed_findings))
+    }
+
     fn row(&self) -> Markup {
         let class = (self.violated_runs > 0).then_some("failure").or((self.runs == 0).then_some("inconclusive"));
         let counts = cells(&[self.cases, self.runs, self.violated_runs, self.allowed_findings]);

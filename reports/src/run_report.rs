@@ -129,6 +129,15 @@ impl From<&CheckResult> for CheckLine {
 }
 
 impl RunReport {
+    /// Whether a part of the run or of its checks is missing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_cut_short(&self) -> bool {
+        self.timeline.context.incomplete.is_some()
+            || self.timeline.boot_failed
+            || self.checks.iter().any(|check| check.not_judged.contains_key(checker::WORK_LIMIT))
+    }
+
     /// The scenario, and the broker if that is not ours.
     pub(crate) fn title(&self) -> String {
         let broker = self.timeline.kafka.as_ref().map(|kafka| {

@@ -1,12 +1,13 @@
 //! The verdict on a build, as text, JSON and a page.
 
 use crate::CampaignReport;
-use crate::campaign_page::{cells, guarantees, heads, page};
-use crate::text::{counted, wrapped};
+use crate::campaign_page::{GuaranteeLine, cells, guarantees, heads, page};
+use crate::text::{counted, number, wrapped};
 use broker_types::Mark;
 use maud::html;
 use serde::Serialize;
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 /// The result of `trial verify`.
@@ -19,7 +20,33 @@ pub struct Verification {
     pub parts: Vec<PartReport>,
     /// The runs of all parts together.
     pub campaign: CampaignReport,
+    /// Of a patch, or since a baseline.
+    pub changes: Option<crate::changes::Changes>,
+    pub scope: Scope,
 }
+
+/// What a verdict is about.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Scope {
+    Build,
+    /// Only a merge gives the verdict on the build.
+    Shard,
+    /// A build with the code of its baseline, which needs no run.
+    Unchanged,
+}
+
+/// The guarantees that the text of a pass names.
+const NAMED: [(&str, &str); 8] = [
+    ("lost-write", "an acknowledged record is kept"),
+    ("duplicate", "no record is written twice"),
+    ("nonmonotonic-send", "a producer's records keep their order"),
+    ("log-matching", "replicas have the same records"),
+    ("clean-election", "only a safe replica is elected"),
+    ("linearizable-offset", "committed offsets are linearizable"),
+    ("torn-transaction", "a transaction is atomic"),
+    ("transform-once", "a record is processed exactly once"),
+];
 
 /// One of the campaigns of a verification.
 #[derive(Clone, Debug, Serialize)]
@@ -37,6 +64,10 @@ impl Verification {
     #[must_use]
     pub fn headline(&self) -> String {
         let answer = match self.verdict {
+            "pass" if self.scope == Scope::Unchanged => "The bytecode is that of the baseline, so nothing can be new.",
+            "pass" if self.scope == Scope::Shard => {
+                "This shard has found nothing. `merge` gives the verdict on the build."
+            }
             "pass" if !self.campaign.kinds.is_empty() => {
                 "Each failure is old or accepted, and there is enough evidence."
             }
@@ -53,25 +84,66 @@ impl Verification {
         Mark::ALL.iter().map(|mark| mark.name()).filter(|name| !self.campaign.marks.contains_key(*name)).collect()
     }
 
+    fn changes(&self) -> Option<String> {
+        let changes = self.changes.as_ref()?;
+        (self.scope != Scope::Unchanged).then(|| changes.sentence("The runs"))
+    }
+
     #[must_use]
     pub fn text(&self) -> String {
-        let mut text = format!("{}\n  build        {}\n", self.headline(), self.build);
+        let campaign = &self.campaign;
+        let mut text = format!("{}\n", self.headline());
+        text.extend(self.changes().iter().chain(&campaign.gaps).map(|line| wrapped(line, 2) + "\n"));
+        let _ = writeln!(text, "{}", wrapped(&format!("Build {}", self.build), 2));
         for PartReport { name, verdict, runs, needed, failed } in &self.parts {
-            let _ = writeln!(
-                text,
-                "  {name:<12} {verdict:<13} {} ({needed} needed), {failed} failed",
-                counted(*runs, "run")
-            );
-        }
-        // The tables of the swarm are left to the page.
-        text.push_str(&crate::campaign::text(&CampaignReport { drawn: 0, ..self.campaign.clone() }));
-        let faults = ("Faults that never took effect", self.campaign.faults_without_effect());
-        for (what, names) in [faults, ("Marks that no run reached", self.marks_never_reached())] {
-            if !names.is_empty() {
-                let _ = writeln!(text, "{}", wrapped(&format!("{what}: {}.", names.join(", ")), 0));
+            if runs + needed > 0 {
+                let runs = counted(*runs, "run");
+                let _ = writeln!(text, "  {name:<12} {verdict:<13} {runs} ({needed} needed), {failed} failed");
             }
         }
+
+        text += &crate::campaign::failures_text(campaign);
+        text += &crate::kinds::text(&campaign.kinds);
+        if campaign.failures.is_empty() && campaign.runs > 0 {
+            text += &self.held();
+            text.extend(self.limits().iter().map(|line| wrapped(line, 0) + "\n"));
+        }
+        text.extend(campaign.remarks.iter().map(|line| wrapped(line, 0) + "\n"));
         text
+    }
+
+    /// An allowed finding is no case in which its guarantee has held.
+    fn held(&self) -> String {
+        let held: BTreeMap<&str, u64> = guarantees(&self.campaign).iter().filter_map(GuaranteeLine::held).collect();
+        let [all, cases] =
+            [(held.len() as u64, "guarantee"), (held.values().sum(), "case")].map(|(count, noun)| counted(count, noun));
+        let line = |(check, phrase): &(&str, &str)| Some(format!("  {:>11}  {phrase}\n", number(*held.get(check)?)));
+        format!("{all} held, in {cases}. Among them:\n{}", NAMED.iter().filter_map(line).collect::<String>())
+    }
+
+    /// What a pass does not cover. The page has the details.
+    fn limits(&self) -> Vec<String> {
+        let campaign = &self.campaign;
+        let off: BTreeSet<&str> = campaign.turned_off.keys().map(|(_, check)| check.as_str()).collect();
+        let never = off.iter().copied().filter(|check| !campaign.cases.contains_key(*check));
+        let never = crate::coverage::names(never.collect(), &|_| true);
+        let (defaults, others): (Vec<_>, Vec<_>) =
+            (campaign.assumptions.iter().filter(|assumption| !assumption.is_minor))
+                .partition(|assumption| assumption.kind == crate::AssumptionKind::Default);
+
+        let allowed = counted(campaign.passed_with_findings, "run");
+        let lines = [
+            (!never.is_empty()).then(|| format!("Never judged: {}.", never.join(", "))),
+            campaign.not_judged.summary(),
+            (campaign.passed_with_findings > 0)
+                .then(|| format!("{allowed} had findings that Kafka documents for their settings and faults.")),
+            (!defaults.is_empty()).then(|| "Assumed: timeouts that are shorter than production's.".to_owned()),
+        ];
+        lines
+            .into_iter()
+            .flatten()
+            .chain(others.iter().map(|assumption| format!("Assumed: {}", assumption.text)))
+            .collect()
     }
 
     /// `campaign` has the runs of all parts, in the format of `trial explore`.
@@ -94,7 +166,11 @@ impl Verification {
     pub fn page(&self) -> String {
         let class = |verdict| if matches!(verdict, "pass" | "inconclusive") { verdict } else { "failure" };
         let parts = html! {
-            section.(class(self.verdict)) { h2 { (self.headline()) } p { "Build " code { (self.build) } } }
+            section.(class(self.verdict)) {
+                h2 { (self.headline()) }
+                @if let Some(changes) = self.changes() { p { (changes) } }
+                p { "Build " code { (self.build) } }
+            }
             table {
                 (heads(&["part", "verdict", "runs", "needed", "failed"]))
                 @for part in &self.parts {

@@ -149,7 +149,7 @@ pub enum Command {
     Merge(MergeArgs),
     /// Decides whether a build of a broker can be released.
     ///
-    /// Checks determinism, and runs the regressions, the catalog and the swarm.
+    /// Runs a kept set of scenarios with the seeds of --campaign, and ends at the first new failure.
     Verify(VerifyArgs),
     /// Runs the seeds that a campaign sends to it.
     #[command(hide = true)]
@@ -557,16 +557,22 @@ pub struct MergeArgs {
 #[derive(Args, Debug, Clone)]
 #[non_exhaustive]
 pub struct VerifyArgs {
-    /// Starts no more runs after this time. With too few runs, the verdict is inconclusive.
-    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = parse_limit, env = "TRIAL_TIME")]
+    /// Starts no more runs after this time. An unfinished set is inconclusive, and fresh draws get the time after it.
+    #[arg(long, value_name = "TIME", default_value = "none", value_parser = parse_limit_or_none, env = "TRIAL_TIME")]
     pub time: std::time::Duration,
+    /// Does only this share of the runs, as for `explore`. `merge` gives the verdict.
+    #[arg(long, value_name = "I/N|auto", value_parser = parse_shard, requires = "out", conflicts_with = "corpus")]
+    pub(crate) shard: Option<(u64, u64)>,
+    /// Passes only if each changed line of Apache Kafka has run, with both sides of its conditions.
+    #[arg(long, requires = "kafka")]
+    pub(crate) all_changes: bool,
     /// The number of parallel runs. Default: the number of available cores.
     #[arg(long, env = "TRIAL_JOBS")]
     pub jobs: Option<NonZeroUsize>,
     /// The number of the campaign. Different campaigns use different seeds.
     #[arg(long, value_parser = parse_seed, default_value = "0", env = "TRIAL_CAMPAIGN")]
     pub campaign: u64,
-    /// The folder in which the swarm keeps what it has learned, as for `explore`. By default, it learns only for this call.
+    /// The folder in which the swarm keeps what it has learned, as for `explore`. It adds runs after the set.
     #[arg(long, value_name = "DIR")]
     pub(crate) corpus: Option<PathBuf>,
     /// The folder for verify.html and the failed runs. Default: target/trial/.
@@ -581,6 +587,12 @@ pub struct VerifyArgs {
     pub(crate) gate: GateArgs,
     #[command(flatten)]
     pub(crate) broker: BrokerArgs,
+}
+
+impl VerifyArgs {
+    pub(crate) fn limit(&self) -> Option<std::time::Duration> {
+        Some(self.time).filter(|time| *time != std::time::Duration::MAX)
+    }
 }
 
 /// Settings and limits of the runs of a scenario.
@@ -694,6 +706,12 @@ pub struct ScoreArgs {
     /// The maximum number of runs for each bug.
     #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u64).range(1..))]
     pub runs: u64,
+    /// Takes the runs of `trial verify` in place of draws.
+    #[arg(long, conflicts_with = "runs")]
+    pub(crate) verify: bool,
+    /// Leaves out the scenario that was written for each bug.
+    #[arg(long, requires = "verify")]
+    pub(crate) without_own: bool,
     /// Starts no further seed after this time, such as `10m`.
     #[arg(long, value_parser = parse_time)]
     pub time: Option<std::time::Duration>,
@@ -776,6 +794,10 @@ fn parse_server(text: &str) -> Result<(String, u16), String> {
 
 fn parse_limit(text: &str) -> Result<std::time::Duration, String> {
     Some(parse_time(text)?).filter(|time| !time.is_zero()).ok_or_else(|| "expected a time above zero".to_owned())
+}
+
+fn parse_limit_or_none(text: &str) -> Result<std::time::Duration, String> {
+    if text == "none" { Ok(std::time::Duration::MAX) } else { parse_limit(text) }
 }
 
 fn parse_shard(text: &str) -> Result<(u64, u64), String> {

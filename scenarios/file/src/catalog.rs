@@ -413,16 +413,17 @@ pub fn list_catalog() -> Vec<CatalogEntry> {
     CATALOG.iter().map(entry).collect()
 }
 
-/// The scenario of the catalog with that name.
+/// The scenario with that name, of the catalog or of the set of `trial verify`.
 ///
 /// # Panics
 ///
 /// As [`list_catalog`].
 #[must_use]
 pub fn find(name: &str) -> Option<Loaded> {
-    let (path, text) = CATALOG.iter().find(|(path, _)| name_of(path) == name)?;
-    let scenario = parse(path, text).unwrap_or_else(|errors| panic!("{errors}"));
-    Some(Loaded { scenario, file: (*path).to_string(), text: (*text).to_string() })
+    let listed = CATALOG.iter().find(|(path, _)| name_of(path) == name);
+    let (file, text) = listed.map(|(path, text)| ((*path).to_owned(), *text)).or_else(|| super::kept::file(name))?;
+    let scenario = parse(&file, text).unwrap_or_else(|errors| panic!("{errors}"));
+    Some(Loaded { scenario, file, text: text.to_owned() })
 }
 
 /// The name of the catalog that is closest to an unknown one.

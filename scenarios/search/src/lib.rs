@@ -15,3 +15,4 @@ pub mod hunt;
 pub mod rerun;
 pub mod shrink;
 pub mod swarm;
+pub mod verify;

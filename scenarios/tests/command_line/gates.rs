@@ -62,3 +62,15 @@ fn an_accepted_failure_hides_neither_a_later_one_nor_a_fault_that_never_came() {
         user.sees("explore a.toml --seeds 1 --no-shrink --accept list", code, &[phrase, "ACCEPTED expected-by"]);
     }
 }
+
+#[test]
+fn a_shard_of_a_verification_passes_alone_and_the_merge_needs_all() {
+    let user = User::new();
+    for shard in [0, 1, 1] {
+        let text = user.sees(&format!("verify --shard {shard}/5000 --out all"), 0, &["This shard", "guarantees held"]);
+        assert!(text.contains("1 run (1 needed)"), "{text}");
+    }
+    user.sees("merge all", 11, &["Too few runs in the catalog part: 2 of", "are missing"]);
+    crate::schemas::assert_matches("verify", &user.json("merge all"));
+    user.sees("verify --shard 0/5000 --out all --campaign 1", 2, &["--campaign differs"]);
+}

@@ -1,5 +1,6 @@
 //! `trial bugs`: historic bugs, planted one at a time.
 
+mod runs;
 mod score;
 mod search;
 

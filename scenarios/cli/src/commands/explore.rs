@@ -6,7 +6,7 @@ pub(super) mod keep;
 pub(super) mod publish;
 mod status;
 
-pub(super) use choose::{runnable, select};
+pub(super) use choose::select;
 
 use super::selection::selected_bug;
 use super::signals::signals;

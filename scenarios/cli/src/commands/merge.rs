@@ -10,6 +10,7 @@ use broker_types::lean::{LeanMap, LeanSet};
 use scenarios_search::explore::shard::{End, Header, Reader, is_shard};
 use scenarios_search::explore::{Identity, Record, Reduction, Summary};
 use scenarios_search::rerun::OtherRun;
+use scenarios_search::verify::Parts;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::io;
@@ -53,7 +54,8 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
         // Another machine, or real time, gives an application another run.
         copies.values_mut().for_each(|copies| copies.traces.clear());
     }
-    let mut summary = add_up(&files, copies, super::corpus::variants_folder(args.out.as_deref()))?;
+    let mut parts = plan.demands.clone().map(Parts::new);
+    let mut summary = add_up(&files, copies, super::corpus::variants_folder(args.out.as_deref()), &mut parts)?;
     // A shard without runs writes no file.
     let expected = 0..plan.shard.1.min(plan.runs.unwrap_or(u64::MAX));
     let missing: Vec<u64> = expected.filter(|shard| !finished.contains_key(shard)).collect();
@@ -63,8 +65,11 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
     show_smallest(&mut summary, reductions, dir);
     let folders = dir.map(|dir| gather(&summary, &files, dir)).unwrap_or_default();
     let (shards, plan) = (plan.shard.1, Identity { shard: (0, 1), ..plan });
-    let mut report = summary.report_of(&plan, &folders, false);
-    let advice = if plan.is_hunt { "`hunt` command repeats" } else { "`explore` command continues" };
+    let (mut report, advice) = match parts {
+        Some(_) => (summary.report(&folders, false), "`verify` command continues"),
+        None if plan.is_hunt => (summary.report_of(&plan, &folders, false), "`hunt` command repeats"),
+        None => (summary.report_of(&plan, &folders, false), "`explore` command continues"),
+    };
     report.gaps.extend(sentence(&missing, shards, "missing"));
     report.gaps.extend(sentence(&unfinished, shards, &format!("unfinished; the same {advice} a shard")));
     let of_sides = report.accounts.values_mut().filter(|_| !plan.compared.is_empty());
@@ -80,6 +85,11 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
     let mut value = summary.json_of(&plan, &folders, !unfinished.is_empty());
     value["missing_shards"] = json!(missing);
     value["unfinished_shards"] = json!(unfinished);
+    if let Some(parts) = parts {
+        let (verification, code) = parts.verdict(&plan, &summary, report);
+        super::verify::print(&verification, value, dir, common);
+        return Ok(ExitCode::from(code));
+    }
     publish::print(&report, &value, common.format);
     if let Some(dir) = dir {
         publish::save_page(dir, &title, &reports::campaign_page(&heading, &report), common);
@@ -164,7 +174,12 @@ fn choose(all: &mut LeanMap<u64, Copies>, record: Record, hash: u64) {
     copies.traces.extend(trace.filter(|trace| !copies.traces.contains(trace)));
 }
 
-fn add_up(files: &LeanSet<PathBuf>, mut all: LeanMap<u64, Copies>, out: &Path) -> Result<Summary, ExitCode> {
+fn add_up(
+    files: &LeanSet<PathBuf>,
+    mut all: LeanMap<u64, Copies>,
+    out: &Path,
+    parts: &mut Option<Parts>,
+) -> Result<Summary, ExitCode> {
     let mut summary = Summary::default();
     for file in files {
         read(file, |mut record, hash| {
@@ -176,6 +191,7 @@ fn add_up(files: &LeanSet<PathBuf>, mut all: LeanMap<u64, Copies>, out: &Path) -
                 }
                 record.move_file(out);
                 summary.add(&record);
+                parts.iter_mut().for_each(|parts| parts.add(&record));
                 record.save_file(&summary, out).unwrap_or_else(|error| eprintln!("trial: {error}"));
             }
         })?;

@@ -1,325 +1,210 @@
-//! `trial verify`: four campaigns, one verdict.
+//! `trial verify`.
 
 use super::explore::execute::{Execution, signal_code};
 use super::explore::keep::Keeper;
-use super::explore::{jobs_for, publish, runnable, select};
+use super::explore::{jobs_for, publish};
 use super::selection::selected_bug;
 use super::signals::signals;
-use super::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, TRY_AGAIN, USAGE, VIOLATED, corpus};
-use crate::cli::{Common, Format, VerifyArgs};
-use broker_types::lean::LeanMap;
-use checker::CHECKS;
+use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, corpus};
+use crate::cli::{BrokerArgs, Common, Format, VerifyArgs};
 use reports::text::counted;
-use reports::verify::{PartReport, Verification};
-use scenarios_file::{Scenario, Software};
-use scenarios_runner::bench::real_time;
-use scenarios_runner::run::{has_short_end, requests_of};
-use scenarios_search::corpus::Search;
+use reports::verify::Verification;
+use scenarios_apache::Apache;
+use scenarios_file::Software;
 use scenarios_search::explore::gate::Gate;
-use scenarios_search::explore::{
-    Executor, Named, Plan, Record, Repeated, Scenarios, Source, Summary, Witness, seed_of,
-};
-use scenarios_search::swarm;
-use scenarios_spec::ClientSpec;
-use std::io::Write;
+use scenarios_search::explore::shard::{Header, Writer};
+use scenarios_search::explore::{Executor, Identity, Named, Plan, Record, Repeated, Source, Summary, Witness, seed_of};
+use scenarios_search::verify::{Index, Parts, Set, outcomes_folder};
+use scenarios_spec::RunSpec;
+use serde_json::Value;
+use std::io::{self, Write};
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
-const DETERMINISM: &str = "determinism";
-const REGRESSIONS: &str = "regressions";
-/// The fewest runs that must be equal in two processes.
-const COMPARED_RUNS: u64 = 10;
-/// The fewest runs of the swarm. They find a failure of one run in a hundred with a probability of 95 %.
-const SWARM_RUNS: u64 = 300;
+/// Without `--time`, shrinking gets as much as with this.
+const USUAL_TIME: Duration = Duration::from_secs(300);
 
-/// The fewest runs of the four parts on Apache Kafka, where a run takes seconds. The draws find a failure of one run in ten with a
-/// probability of 95 %.
-const APACHE_RUNS: [u64; 4] = [3, 5, 15, 30];
-/// There, a written scenario is left out if it has more records and operations, or if its nodes run for more seconds together.
-const APACHE_REQUESTS: u128 = 2500;
-const APACHE_NODE_SECONDS: u64 = 250;
-
-struct Part {
-    name: &'static str,
-    scenarios: Vec<Named>,
-    /// Its share of the time. If an earlier part takes too long, the others share the rest in the same proportions.
-    percent: u32,
-    /// Fewer runs are too little evidence.
-    needed: u64,
+/// All that is decided before the first run.
+struct Call {
+    set: Arc<Set>,
+    plan: Arc<Plan>,
+    identity: Identity,
+    gate: Gate,
+    /// The version or folder whose index the runs fill.
+    indexed: Option<String>,
 }
 
-/// `scenarios`: the catalog, and the swarm.
-fn parts(scenarios: &[Named]) -> Vec<Part> {
-    let entries = scenarios_file::list_catalog();
-    let is_regression =
-        |one: &Named| entries.iter().any(|entry| entry.name == one.named && entry.path.contains("/regressions/"));
-    let written = || scenarios.iter().filter(|one| !one.is_swarm()).cloned();
-    let (regressions, catalog): (Vec<_>, Vec<_>) = written().partition(is_regression);
-    let swarm = scenarios.iter().find(|one| one.is_swarm()).cloned().unwrap_or_else(Named::swarm);
-    let mixed = written().flat_map(|one| [one, swarm.clone()]).collect();
-    let is_apache = swarm.scenario.cluster.software.apache.is_some();
-    let mut parts = vec![
-        Part { name: DETERMINISM, percent: 5, needed: COMPARED_RUNS, scenarios: mixed },
-        Part { name: REGRESSIONS, percent: 10, needed: regressions.len() as u64, scenarios: regressions },
-        Part { name: "catalog", percent: 30, needed: catalog.len() as u64, scenarios: catalog },
-        Part { name: "swarm", percent: 55, needed: SWARM_RUNS, scenarios: vec![swarm] },
-    ];
+fn try_again(error: io::Error) -> ExitCode {
+    eprintln!("trial: {error}");
+    ExitCode::from(TRY_AGAIN)
+}
 
-    for (part, runs) in parts.iter_mut().zip(APACHE_RUNS).filter(|_| is_apache) {
-        part.needed = part.needed.min(runs);
+/// Needs no warm JVM, which takes a minute.
+fn is_unchanged(args: &VerifyArgs) -> bool {
+    let tuning = &args.broker.tuning;
+    let is_compared = args.gate.baseline.is_some() && args.gate.baseline == tuning.changes_since;
+    if !is_compared || tuning.upgrade_to.is_some() {
+        return false;
     }
-    parts.retain(|part| !part.scenarios.is_empty());
-    parts
+    let kafka = args.broker.kafka.as_ref().and_then(|given| Apache::find(given, &tuning.clone().into()).ok());
+    kafka.is_some_and(|kafka| kafka.agent.as_ref().is_some_and(|agent| agent.is_unchanged))
 }
 
-/// Removes the scenarios that would each take minutes on Apache Kafka, and returns a sentence about them.
-fn leave_out_large(scenarios: &mut Vec<Named>, software: &Software) -> Option<String> {
-    let is_small = |one: &Scenario| {
-        let node_seconds = one.cluster.node_ids().count() as u64 * one.run.duration.0.as_secs();
-        requests_of(one) <= APACHE_REQUESTS && node_seconds <= APACHE_NODE_SECONDS && has_short_end(one)
+fn choose(args: &VerifyArgs, software: &Software, index: Index) -> Result<Set, ExitCode> {
+    let mut set = Set::new(software, index, args.campaign, selected_bug(args.bug.as_deref())?);
+    if set.needed() == 0 {
+        eprintln!("trial: this broker can run none of the scenarios");
+        return Err(ExitCode::from(NOTHING_SELECTED));
+    }
+    if let Some(dir) = &args.corpus {
+        let scenarios = vec![Named::swarm().on(software)];
+        let plan = Plan { scenarios, campaign: seed_of(args.campaign, 0), ..set.plan() };
+        set.search = Some(corpus::search(&plan, Some(dir), args.out.as_deref())?);
+    }
+    Ok(set)
+}
+
+fn prepare(args: &VerifyArgs) -> Result<Call, ExitCode> {
+    let is_unchanged = is_unchanged(args);
+    let mut broker = BrokerArgs { cold_jvm: args.broker.cold_jvm || is_unchanged, ..args.broker.clone() };
+    // Shards must agree on their runs, so none may use what its machine has recorded.
+    let has_index = args.shard.is_none() && !is_unchanged && broker.tuning.upgrade_to.is_none();
+    let indexed = if has_index { args.gate.baseline.clone().or(broker.kafka.clone()) } else { None };
+    broker.tuning.record_branches |=
+        args.gate.baseline.is_some() && indexed.as_deref().is_some_and(Index::is_missing_for);
+
+    let software = super::settings::software(&broker)?;
+    let build = scenarios_program::version::build().map_err(try_again)?;
+    let mut gate = super::gate::read(&args.gate, &broker)?;
+    gate.cache = gate.baseline.as_ref().and_then(|baseline| outcomes_folder(&build, baseline));
+    let set = choose(args, &software, indexed.as_deref().map(Index::cached).unwrap_or_default())?;
+
+    let mut plan = set.plan();
+    plan.jobs = jobs_for(args.jobs, plan.scenarios.iter().map(|named| &named.scenario));
+    plan.shard = args.shard.unwrap_or(plan.shard);
+    if is_unchanged {
+        plan.runs = Some(0);
+    } else if args.limit().is_some() {
+        plan.runs = None;
+    }
+
+    let tested = software.apache.iter().map(|_| format!(", for Apache Kafka {}", software.identity()));
+    let baseline = gate.baseline.iter().map(|baseline| format!(", against {}", baseline.identity()));
+    let mut demands = set.demands();
+    demands.build = [build].into_iter().chain(tested).chain(baseline).collect();
+    demands.needs_all_changes = args.all_changes;
+    demands.is_unchanged = is_unchanged;
+    let identity = Identity { demands: Some(demands), ..plan.identity() };
+    let indexed = if broker.tuning.record_branches { indexed } else { None };
+    Ok(Call { set: set.into(), plan: plan.into(), identity, gate, indexed })
+}
+
+/// Ends at the first new failure. A shard is continued where its file ends.
+fn run(
+    call: &Call,
+    parts: &mut Parts,
+    args: &VerifyArgs,
+    received: &AtomicUsize,
+    common: &Common,
+) -> Result<Summary, ExitCode> {
+    let dir = publish::folder(args.out.as_deref(), common).map(ToOwned::to_owned);
+    let executor = Executor::new(call.set.clone(), Repeated::Some, args.failures.hang_after, dir);
+    let mut execution = Execution::new(&call.plan, executor.with_gate(call.gate.clone()));
+    execution.out.clone_from(&args.out);
+    execution.has_enough = |summary| ![0, NOTHING_SELECTED, INCONCLUSIVE].contains(&summary.exit_code());
+
+    let mut summary = Summary::default();
+    let mut writer = None;
+    if let Some(dir) = args.shard.and(args.out.as_ref()) {
+        let arguments = format!("{} {:?}", call.gate.identity(), call.identity.demands);
+        let mut header = Header::of(&call.plan, &arguments).map_err(try_again)?;
+        header.plan = call.identity.clone();
+        let earlier = |record: Record| {
+            if execution.finished.insert(record.k) {
+                summary.add(&record);
+                parts.add(&record);
+            }
+        };
+        let refuse = |error| super::refuse(&format!("{}: {error}", Writer::path(dir, &call.identity).display()));
+        writer = Some(Writer::open(dir, &header, earlier).map_err(refuse)?);
+    }
+
+    if !common.quiet && call.plan.runs != Some(0) {
+        let runs = counted(call.set.needed(), "run");
+        eprintln!("campaign {:016x} · a pass needs {runs}, {} at a time", args.campaign, call.plan.jobs);
+    }
+    let store = |record: &Record| {
+        parts.add(record);
+        writer.as_mut().map_or(Ok(()), |writer| writer.add(record))
     };
-    let applies = software.apache.is_some() && !software.has_upgrade();
-    let large = scenarios.extract_if(.., |one| applies && !one.is_swarm() && !is_small(&one.scenario)).count() as u64;
-    (large > 0).then(|| {
-        format!(
-            "Left out, because they take long on Apache Kafka: {}. `explore` runs them.",
-            counted(large, "scenario")
-        )
-    })
+    execution.run(args.limit(), received, common, &mut summary, store).map_err(try_again)?;
+    if let (Some(writer), None) = (writer, signal_code(received)) {
+        writer.finish().map_err(try_again)?;
+    }
+    Ok(summary)
 }
 
 pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, ExitCode> {
-    let bug = selected_bug(args.bug.as_deref())?;
-    let mut scenarios = select(&[], common)?;
-    scenarios.push(Named::swarm());
-    let software = super::settings::software(&args.broker)?;
-    let gate = super::gate::read(&args.gate, &args.broker)?;
-    let mut scenarios = runnable(scenarios, &software, &|_| false)?;
-    let left_out = leave_out_large(&mut scenarios, &software);
-    let plan = Plan {
-        seed: None,
-        needs_each: false,
-        crash_points: Vec::new(),
-        jobs: jobs_for(args.jobs, scenarios.iter().map(|one| &one.scenario)),
-        scenarios,
-        campaign: args.campaign,
-        runs: None,
-        shard: (0, 1),
-        bug,
-        compare: true,
-        settings: Vec::new(),
-    };
+    let call = prepare(args)?;
     let dir = publish::folder(args.out.as_deref(), common);
-    if let Some(dir) = dir
-        && let Err(error) = std::fs::create_dir_all(dir)
-    {
-        eprintln!("trial: {}: {error}", dir.display());
-        return Err(ExitCode::from(USAGE));
+    if let Some(dir) = dir {
+        std::fs::create_dir_all(dir).map_err(|error| super::refuse(&format!("{}: {error}", dir.display())))?;
     }
-    let try_again = |error: std::io::Error| {
-        eprintln!("trial: {error}");
-        ExitCode::from(TRY_AGAIN)
-    };
-    let (build, received) = (scenarios_program::version::build().map_err(try_again)?, signals());
+
+    let received = signals();
+    let mut parts = Parts::new(call.identity.demands.clone().unwrap_or_default());
     let leaks = sim::determinism::canaries().into_iter().filter(|canary| !canary.ok);
-    let leaks: Vec<String> =
-        leaks.map(|canary| format!("Not deterministic: {}: {}", canary.name, canary.detail)).collect();
-
-    // Apache Kafka is too slow to learn from. It can only run what our broker has found.
-    let mut all = parts(&plan.scenarios);
-    let of_swarm = plan_of(&plan, all.len() as u64 - 1, all.pop().map(|part| part.scenarios).unwrap_or_default());
-    let is_guided = software.apache.is_none() || args.corpus.is_some();
-    let search =
-        is_guided.then(|| corpus::search(&of_swarm, args.corpus.as_deref(), args.out.as_deref())).transpose()?;
-    let (summary, mut parts, needed_time) =
-        run(&plan, &gate, search.as_ref(), args, &received, common).map_err(try_again)?;
+    parts.leaks = leaks.map(|canary| format!("Not deterministic: {}: {}", canary.name, canary.detail)).collect();
+    let summary =
+        if parts.leaks.is_empty() { run(&call, &mut parts, args, &received, common)? } else { Summary::default() };
     let signal = signal_code(&received);
-    if !leaks.is_empty() {
-        parts[0].verdict = verdict(NOT_DETERMINISTIC);
+    match call.indexed.as_ref().map(|baseline| call.set.save_index(baseline)) {
+        Some(Ok(file)) => eprintln!("note: {} has the branches that these runs have reached", file.display()),
+        Some(Err(error)) => eprintln!("note: the branches that these runs have reached cannot be kept: {error}"),
+        None => {}
     }
 
-    let by_name: LeanMap<_, _> = plan.scenarios.iter().map(|one| (&one.scenario.name, one)).collect();
     let keeper = dir.map(|dir| Keeper {
         dir,
-        jobs: plan.jobs,
-        shrink: !args.failures.no_shrink,
-        time: Some(args.time),
+        jobs: call.plan.jobs,
+        // On Apache Kafka, a few candidates cost as much as the verdict.
+        shrink: !args.failures.no_shrink && (args.broker.kafka.is_none() || args.limit().is_some()),
+        time: args.limit().or(Some(USUAL_TIME)),
         quiet: common.quiet,
         received: &received,
     });
-    let spec_of = |witness: &Witness| match &search {
-        Some(search) if witness.seed == of_swarm.run(witness.k).1 => search.spec(witness.k),
-        _ => by_name[&witness.scenario].spec(witness.seed, bug),
-    };
+    let spec_of = |witness: &Witness| RunSpec { seed: witness.seed, ..call.set.spec(witness.k) };
     let folders = keeper.map(|keeper| keeper.keep(&summary, spec_of)).unwrap_or_default();
     let mut campaign = summary.report(&folders, signal.is_some());
-    corpus::report(search.filter(|_| args.corpus.is_some()).map_or(Ok(None), |search| search.finish()), &mut campaign);
-    campaign.gaps.extend(gaps(&summary, &parts, &software));
-    campaign.remarks.extend(left_out.into_iter().chain(software.apache.as_ref().and(idle_checks(&summary, &software))));
-    if parts.iter().any(|part| part.runs < part.needed) && !needed_time.is_zero() {
-        campaign.gaps.push(format!(
-            "At the pace of these runs, a verdict needs --time {}m, or more --jobs.",
-            needed_time.as_secs().div_ceil(60)
-        ));
-    }
-    let enough = campaign.gaps.is_empty() && signal.is_none();
-    let code = if leaks.is_empty() { exit_code(&summary, enough) } else { NOT_DETERMINISTIC };
-    campaign.gaps.extend(leaks);
-    let baseline = gate.baseline.iter().map(|baseline| format!(", against {}", baseline.identity()));
-    let tested = software.apache.iter().map(|_| format!(", for Apache Kafka {}", software.identity()));
-    let build = [build].into_iter().chain(tested).chain(baseline).collect();
-    let verification = Verification { verdict: verdict(code), build, parts, campaign };
+    corpus::report(call.set.search.as_ref().map_or(Ok(None), |search| search.finish()), &mut campaign);
+
+    let (verification, code) = parts.verdict(&call.identity, &summary, campaign);
+    print(&verification, summary.json_of(&call.identity, &folders, signal.is_some()), dir, common);
+    Ok(ExitCode::from(signal.unwrap_or(code)))
+}
+
+/// `campaign` has the runs of all parts. The page goes into `dir`.
+pub(super) fn print(verification: &Verification, mut campaign: Value, dir: Option<&Path>, common: &Common) {
     match common.format {
         Format::Json => {
-            let mut json = summary.json_of(&plan.identity(), &folders, signal.is_some());
-            // Each part numbers its own runs, so only the names show what has run.
-            let missing = plan.scenarios.iter().filter(|one| !summary.scenarios.contains_key(&one.scenario.name));
-            json["scenarios_without_run"] = missing.map(|one| one.named.as_str()).collect();
-            outln!("{:#}", verification.json(&json));
+            // The scenarios do not take turns, so only their names show what has run.
+            let names = campaign["scenarios"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            let missing = names.filter(|name| !verification.campaign.scenarios.contains_key(*name));
+            campaign["scenarios_without_run"] = missing.filter(|name| *name != scenarios_search::swarm::NAME).collect();
+            outln!("{:#}", verification.json(&campaign));
         }
         Format::Junit | Format::Github => {
-            publish::print(&verification.campaign, &serde_json::Value::Null, common.format);
+            let mut report = verification.campaign.clone();
+            report.remarks.extend(verification.changes.as_ref().map(|changes| changes.sentence("The runs")));
+            publish::print(&report, &Value::Null, common.format);
         }
         _ if common.quiet => outln!("{}", verification.headline()),
         _ => out!("{}", verification.text()),
     }
     if let Some(dir) = dir {
         publish::save_page(dir, "verify", &verification.page(), common);
-    }
-    Ok(ExitCode::from(signal.unwrap_or(code)))
-}
-
-/// With seeds of its own for each part, no run counts twice.
-fn plan_of(whole: &Plan, part: u64, scenarios: Vec<Named>) -> Plan {
-    Plan {
-        scenarios,
-        campaign: seed_of(whole.campaign, part),
-        crash_points: Vec::new(),
-        settings: Vec::new(),
-        ..*whole
-    }
-}
-
-/// Runs the parts one after the other. Returns the sum of all their runs, too, and the `--time` that a verdict needs at their pace.
-fn run(
-    whole: &Plan,
-    gate: &Gate,
-    search: Option<&Arc<Search>>,
-    args: &VerifyArgs,
-    received: &AtomicUsize,
-    common: &Common,
-) -> std::io::Result<(Summary, Vec<PartReport>, Duration)> {
-    let (mut total, mut reports, begun) = (Summary::default(), Vec::new(), real_time());
-    let parts = parts(&whole.scenarios);
-    let (mut percent_left, mut pace, mut enough) =
-        (parts.iter().map(|part| part.percent).sum::<u32>(), Duration::ZERO, Duration::ZERO);
-    for (index, Part { name, scenarios, percent, needed }) in (0..).zip(parts) {
-        let plan = Arc::new(plan_of(whole, index, scenarios));
-        let started = real_time();
-        let time = args.time.saturating_sub(started - begun) / percent_left * percent;
-        percent_left -= percent;
-        if !common.quiet {
-            eprintln!("{name} · {} s for at least {}, {} at a time", time.as_secs(), counted(needed, "run"), plan.jobs);
-        }
-
-        let source: Arc<dyn Source> = match search.filter(|_| name == swarm::NAME) {
-            Some(search) => search.clone(),
-            None => Arc::new(Scenarios {
-                plan: plan.clone(),
-                clients: ClientSpec::Workloads,
-                own_seeds: name == REGRESSIONS,
-            }),
-        };
-        let repeated = if name == DETERMINISM { Repeated::All } else { Repeated::Some };
-        let dir = publish::folder(args.out.as_deref(), common).map(ToOwned::to_owned);
-        let executor = Executor::new(source, repeated, args.failures.hang_after, dir).with_gate(gate.clone());
-        let (mut summary, mut execution) = (Summary::default(), Execution::new(&plan, executor));
-        execution.out.clone_from(&args.out);
-        let store = |record: &Record| {
-            total.add(record);
-            Ok(())
-        };
-        execution.run(Some(time), received, common, &mut summary, store)?;
-        // Each part numbers its own runs, so the curve is that of the last one, the swarm.
-        total.reach = std::mem::take(&mut summary.reach);
-        if name == DETERMINISM {
-            // This part has too few draws for a share. They count in the total.
-            summary.inconclusive.clear();
-        }
-        pace = (real_time() - started).checked_div(summary.runs as u32).unwrap_or(pace);
-        enough = enough.max(pace * needed as u32 * 100 / percent);
-        let failed = summary.failures.values().map(|failure| failure.count).sum();
-        let verdict = verdict(exit_code(&summary, summary.runs >= needed));
-        reports.push(PartReport { name, verdict, runs: summary.runs, needed, failed });
-    }
-    Ok((total, reports, enough))
-}
-
-/// The evidence that a pass needs and that the runs did not give.
-fn gaps(summary: &Summary, parts: &[PartReport], software: &Software) -> Vec<String> {
-    let mut gaps = Vec::new();
-    for PartReport { name, runs, needed, verdict: own, .. } in parts {
-        if runs < needed {
-            gaps.push(format!("Too few runs in the {name} part: {runs} of {needed}."));
-        } else if *own == verdict(INCONCLUSIVE) {
-            gaps.push(format!("Too many runs in the {name} part were inconclusive or undecided."));
-        }
-    }
-    // The few runs on Apache Kafka cannot reach each check, so the report only names the others.
-    gaps.extend(idle_checks(summary, software).filter(|_| software.apache.is_none()));
-    gaps
-}
-
-fn idle_checks(summary: &Summary, software: &Software) -> Option<String> {
-    let software = scenarios_spec::node_software(software, None, Default::default());
-    let judged = CHECKS.iter().map(|check| check.id).filter(|id| software.behavior().turns_off(id).is_none());
-    let idle: Vec<&str> = judged.filter(|id| !summary.cases.contains_key(*id)).collect();
-    let names = if idle.len() <= 10 { format!(": {}", idle.join(", ")) } else { String::new() };
-    (!idle.is_empty()).then(|| format!("{} had no case to check{names}.", counted(idle.len() as u64, "guarantee")))
-}
-
-/// A failure needs no minimum of evidence, but a pass does.
-fn exit_code(summary: &Summary, enough: bool) -> u8 {
-    match summary.exit_code() {
-        0 if enough => 0,
-        0 | NOTHING_SELECTED => INCONCLUSIVE,
-        code => code,
-    }
-}
-
-fn verdict(code: u8) -> &'static str {
-    match code {
-        0 => "pass",
-        VIOLATED => "violation",
-        INCONCLUSIVE => "inconclusive",
-        NOT_DETERMINISTIC => "non-deterministic",
-        _ => "crash",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_pass_needs_enough_runs_and_a_case_for_each_guarantee() {
-        let cases = CHECKS.iter().map(|check| (check.id.to_owned(), 1)).collect();
-        let mut summary = Summary { runs: 300, cases, ..Summary::default() };
-        let code = |summary: &Summary, runs, verdict| {
-            let part = PartReport { name: "swarm", verdict, runs, needed: 300, failed: 0 };
-            exit_code(summary, gaps(summary, &[part], &Software::default()).is_empty())
-        };
-        assert_eq!(code(&summary, 300, "pass"), 0);
-        assert_eq!(code(&summary, 299, "pass"), 11);
-        assert_eq!(code(&summary, 300, "inconclusive"), 11);
-        summary.cases.remove("lost-write");
-        assert_eq!(gaps(&summary, &[], &Software::default()), ["1 guarantee had no case to check: lost-write."]);
-        summary.cases.remove("log-answers");
-        let derived = Software { is_derived: true, ..Software::default() };
-        assert_eq!(gaps(&summary, &[], &derived), ["1 guarantee had no case to check: lost-write."]);
-        summary.violations = 1;
-        assert_eq!(code(&summary, 1, "violation"), 10);
     }
 }

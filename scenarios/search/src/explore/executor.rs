@@ -20,6 +20,16 @@ pub trait Source: Send + Sync {
 
     /// Adds what only the source knows about a run. It also gets a `run` that was done in this process.
     fn complete(&self, record: &mut Record, spec: &RunSpec, run: Option<Finished>);
+
+    /// Whether run `k` is always repeated in another process.
+    fn is_compared(&self, _k: u64) -> bool {
+        false
+    }
+
+    /// How many further seeds run `k` gets while it reaches its end without doing what its scenario is about.
+    fn retries(&self, _k: u64) -> u64 {
+        0
+    }
 }
 
 /// The scenarios of a plan in turn. One of them can be the swarm.
@@ -48,7 +58,6 @@ pub enum Repeated {
     None,
     /// The failures, and a sample of the others.
     Some,
-    All,
 }
 
 pub struct Executor {
@@ -101,15 +110,21 @@ impl Executor {
     fn in_worker(&self, k: u64, spec: RunSpec) -> io::Result<Record> {
         let guest_logs =
             self.dir.as_ref().map(|dir| scenarios_runner::logs::unfinished(dir, &spec.scenario.name, spec.seed).into());
-        let job = Job { k, spec, observes: false, guest_logs, shrink: None };
+        let mut job = Job { k, spec, observes: false, guest_logs, shrink: None };
         let mut record = self.in_idle_worker(&job)?;
+        for _ in 0..self.source.retries(k) {
+            if record.is_failure() && record.is(checker::Verdict::Inconclusive) && !record.is_cut_short {
+                job.spec.seed = super::seed_of(job.spec.seed, k);
+                record = self.in_idle_worker(&job)?;
+            }
+        }
         self.source.complete(&mut record, &job.spec, None);
 
         let is_chosen = match self.repeated {
             Repeated::Some => record.is_failure() || job.spec.seed.is_multiple_of(COMPARED_ONE_IN),
-            other => other == Repeated::All,
+            Repeated::None => false,
         };
-        if is_chosen && record.fingerprint.is_some() {
+        if (is_chosen || self.source.is_compared(k)) && record.fingerprint.is_some() {
             // A new process also shows state that one run leaves for the next.
             let mut again =
                 Worker::default().run(&Job { observes: record.is_failure(), ..job.clone() }, self.hang_after)?;

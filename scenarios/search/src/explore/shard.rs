@@ -82,9 +82,11 @@ impl Header {
 
     fn owns(&self, record: &Record) -> bool {
         let Identity { runs, shard: (shard, of), .. } = self.plan;
+        // An inconclusive run of `verify` gets another seed.
+        let any_seed = self.plan.demands.as_ref().and_then(|_| u64::from_str_radix(&record.seed, 16).ok());
         (record.k % of == shard || record.k == 0 && self.plan.is_hunt)
             && runs.is_none_or(|runs| record.k < runs)
-            && record.seed == format!("{:016x}", self.plan.seed_of(record.k))
+            && record.seed == format!("{:016x}", any_seed.unwrap_or(self.plan.seed_of(record.k)))
             // The name becomes part of a path.
             && !record.scenario.contains('/')
     }

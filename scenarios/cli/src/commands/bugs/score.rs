@@ -1,6 +1,7 @@
-//! `trial bugs score`: how soon the swarm finds each planted bug.
+//! `trial bugs score`: how soon the swarm or `verify` finds each planted bug.
 
-use super::search::{Draw, Outcome, Score, Scores};
+use super::runs::Runs;
+use super::search::{Outcome, Score, Scores};
 use crate::cli::{Common, Format, Progress, ScoreArgs};
 use crate::commands::selection::{bug_named, selected_bug};
 use crate::commands::{VIOLATED, progress};
@@ -9,7 +10,6 @@ use checker::Verdict;
 use reports::text::counted;
 use scenarios_runner::bench::real_time;
 use scenarios_runner::planted_bugs::PlantedBug;
-use scenarios_search::explore::seed_of;
 use serde_json::{Value, json};
 use std::io::Write;
 use std::process::ExitCode;
@@ -22,28 +22,30 @@ pub(super) fn score(args: &ScoreArgs, common: &Common) -> Result<ExitCode, ExitC
     let bugs = if named.is_empty() { Bug::ALL } else { &named };
     selected_bug(Some(bugs[0].id()))?;
     let start = real_time();
-    let ScoreArgs { time, runs, campaign, .. } = *args;
+    let runs = std::sync::Arc::new(Runs::new(args, bugs));
+    let shared = runs.clone();
+    let time = args.time;
     let draw = move |k, bugs: &[Bug]| {
         let has_time = time.is_none_or(|time| real_time().saturating_sub(start) < time);
-        (k < runs && has_time).then(|| Draw::of_swarm(seed_of(campaign, k), bugs))
+        has_time.then(|| shared.run(k, bugs))?
     };
     let is_shown = progress(common) != Progress::None;
     let scores = Scores::search(bugs, crate::commands::explore::jobs(args.jobs), draw, |scores| {
         if is_shown {
-            print_progress(scores, args.campaign);
+            print_progress(scores, &runs);
         }
     });
     match common.format {
-        Format::Json => outln!("{:#}", value(&scores, args.campaign)),
-        _ => print(&scores, args.campaign),
+        Format::Json => outln!("{:#}", value(&scores, &runs)),
+        _ => print(&scores, &runs),
     }
     let has_failed = scores.unusable.iter().any(|(_, clean)| clean.verdict != Some(Verdict::Inconclusive));
     Ok(ExitCode::from(if has_failed { VIOLATED } else { 0 }))
 }
 
 /// Prints the results of the last draw.
-fn print_progress(scores: &Scores, campaign: u64) {
-    let (run, seed) = (scores.draws, seed_of(campaign, scores.draws - 1));
+fn print_progress(scores: &Scores, all: &Runs) {
+    let (run, seed) = (scores.draws, all.seed(scores.draws - 1));
     for (bug, score) in &scores.bugs {
         if let Some(find) = score.found.as_ref().filter(|_| score.runs == run) {
             eprintln!("run {run}, seed {seed:016x}: {} found by {}", bug.id(), find.check);
@@ -62,11 +64,7 @@ fn result(outcome: &Outcome) -> String {
     outcome.check.clone().unwrap_or_else(verdict)
 }
 
-fn command(bug: Option<Bug>, seed: u64) -> String {
-    scenarios_search::explore::Named::swarm().spec(seed, bug).command()
-}
-
-fn value(scores: &Scores, campaign: u64) -> Value {
+fn value(scores: &Scores, all: &Runs) -> Value {
     let bug = |(bug, score): (&Bug, &Score)| {
         let find = score.found.as_ref();
         json!({
@@ -79,14 +77,14 @@ fn value(scores: &Scores, campaign: u64) -> Value {
             "cpu_seconds": score.cpu.as_secs_f64(),
             "check": find.map(|find| &find.check),
             "seed": find.map(|find| format!("{:016x}", find.seed)),
-            "reproduce": find.map(|find| command(Some(*bug), find.seed)),
+            "reproduce": find.map(|find| all.spec(find.seed, Some(*bug)).command()),
         })
     };
     let unusable = |(seed, clean): &(u64, Outcome)| json!({ "seed": format!("{seed:016x}"), "result": result(clean) });
     json!({
         "schema": "kafka-trial/score/v1",
         "commit": scenarios_program::version::commit(),
-        "campaign": format!("{campaign:016x}"),
+        "campaign": format!("{:016x}", all.campaign),
         "runs": scores.draws,
         "found": scores.bugs.len() - scores.missing().len(),
         "bugs": scores.bugs.iter().map(bug).collect::<Value>(),
@@ -95,7 +93,7 @@ fn value(scores: &Scores, campaign: u64) -> Value {
 }
 
 /// Prints a Markdown table whose columns also line up in a terminal.
-fn print(scores: &Scores, campaign: u64) {
+fn print(scores: &Scores, all: &Runs) {
     let name = |bug: &Bug| format!("{} {}", bug.id(), PlantedBug::of(*bug).title);
     let width = scores.bugs.keys().map(|bug| name(bug).len()).max().unwrap_or(0);
     outln!("| {:width$} | runs | reached | CPU-seconds | found by |", "bug");
@@ -109,14 +107,19 @@ fn print(scores: &Scores, campaign: u64) {
         };
         outln!("| {:width$} | {runs:4} | {reached:7} | {:11.1} | {check} |", name(bug), cpu.as_secs_f64());
     }
-    let all = scores.bugs.len();
-    let found = all - scores.missing().len();
-    let (bugs, runs) = (counted(all as u64, "bug"), counted(scores.draws, "run"));
-    outln!("\nThe swarm found {found} of {bugs} ({} %) within {runs} of campaign {campaign}.", found * 100 / all);
+    let count = scores.bugs.len();
+    let found = count - scores.missing().len();
+    let (bugs, runs) = (counted(count as u64, "bug"), counted(scores.draws, "run"));
+    outln!(
+        "\n{} found {found} of {bugs} ({} %) within {runs} of campaign {}.",
+        all.subject(),
+        found * 100 / count,
+        all.campaign
+    );
     if !scores.unusable.is_empty() {
         outln!("{} did not pass without a bug, and could find none:\n", counted(scores.unusable.len() as u64, "run"));
     }
     for (seed, clean) in &scores.unusable {
-        outln!("- {}: `{}`", result(clean), command(None, *seed));
+        outln!("- {}: `{}`", result(clean), all.spec(*seed, None).command());
     }
 }

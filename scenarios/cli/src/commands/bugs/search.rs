@@ -84,10 +84,9 @@ impl Outcome {
 }
 
 impl Draw {
-    /// Runs a seed of the swarm without a bug, and then with each of `bugs` that it can find.
-    pub(crate) fn of_swarm(seed: u64, bugs: &[Bug]) -> Self {
-        let scenario = swarm::draw(seed);
-        Draw::new(seed, bugs, |bug| Outcome::of(&scenario, seed, bug))
+    /// Runs a seed without a bug, and then with each of `bugs` that it can find.
+    pub(crate) fn of(scenario: &Scenario, seed: u64, bugs: &[Bug]) -> Self {
+        Draw::new(seed, bugs, |bug| Outcome::of(scenario, seed, bug))
     }
 
     fn new(seed: u64, bugs: &[Bug], run: impl Fn(Option<Bug>) -> Outcome) -> Self {

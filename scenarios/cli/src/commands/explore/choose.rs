@@ -132,7 +132,7 @@ pub(super) fn select_with_settings(
 }
 
 /// Leaves out the scenarios that this broker cannot run, and says so.
-pub(crate) fn runnable(
+fn runnable(
     mut scenarios: Vec<Named>,
     software: &Software,
     is_typed: &dyn Fn(&Named) -> bool,

@@ -180,7 +180,7 @@ fn a_verification_with_too_little_evidence_is_inconclusive() {
     assert_matches(&result["campaign"]);
     assert_eq!(result["verdict"], "inconclusive");
     let page = folder.read("a/verify.html");
-    let parts = ["INCONCLUSIVE", "0 of 300", "power-loss", "isr-shrunk"];
+    let parts = ["INCONCLUSIVE", "Too few runs in the swarm part", "power-loss", "isr-shrunk"];
     for part in checker::CHECKS.iter().map(|check| check.id).chain(parts) {
         assert!(page.contains(part), "{part}");
     }

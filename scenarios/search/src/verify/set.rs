@@ -1,0 +1,220 @@
+//! The runs of a verification, in order. Fresh draws follow them.
+
+use super::Index;
+use crate::corpus::Search;
+use crate::explore::{Demands, Named, Part, Plan, Record, Source, interleaved, seed_of};
+use crate::swarm;
+use broker_types::planted::Bug;
+use scenarios_application::outside::Finished;
+use scenarios_file::{CatalogEntry, Software, kept_names};
+use scenarios_spec::RunSpec;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The folders of kept scenarios, each with its part and the number of seeds on our broker.
+const KEPT: [(&str, Part, usize); 3] =
+    [("dense", Part::Catalog, 2), ("storms", Part::Swarm, 8), ("draws", Part::Swarm, 3)];
+/// The runs that must be equal in two processes: on our broker, and on Apache Kafka.
+const COMPARED: [usize; 2] = [10, 3];
+/// This many scenarios that reach a patch get two more seeds before the others, and one after them.
+const DIRECTED: usize = 6;
+/// No kept scenario has an upgrade. These draws find a failure of one in ten with a probability of 95 %.
+const UPGRADE_DRAWS: usize = 30;
+/// The runs with a corpus on our broker.
+const CORPUS_RUNS: u64 = 300;
+const RETRIES: u64 = 3;
+
+type Runs = Vec<(Part, String)>;
+
+pub struct Set {
+    software: Software,
+    campaign: u64,
+    bug: Option<Bug>,
+    /// By name, with the swarm.
+    scenarios: BTreeMap<String, Named>,
+    runs: Runs,
+    /// The number of scenarios that this broker cannot run.
+    left_out: usize,
+    /// It chooses the fresh draws.
+    pub search: Option<Arc<Search>>,
+    index: Mutex<Index>,
+}
+
+fn of_part<T: ToString>(part: Part, names: impl IntoIterator<Item = T>) -> Runs {
+    names.into_iter().map(|name| (part, name.to_string())).collect()
+}
+
+/// The regressions come first.
+fn catalog() -> Runs {
+    let entries = scenarios_file::list_catalog().into_iter();
+    let (regressions, others): (Vec<CatalogEntry>, Vec<_>) = entries
+        .filter(|entry| entry.is_default() && !entry.fails_on_purpose())
+        .partition(|entry| entry.is_in("regressions"));
+    let [regressions, others] = [regressions, others].map(|entries| interleaved(entries.into_iter()));
+    [of_part(Part::Regressions, regressions), of_part(Part::Catalog, others)].concat()
+}
+
+/// The kept scenarios are the cheapest, so one seed of each comes before the catalog.
+fn on_own_broker() -> Runs {
+    let round = |nth: usize| {
+        let folders = KEPT.iter().filter(|(.., seeds)| nth < *seeds);
+        folders.flat_map(|(folder, part, _)| of_part(*part, kept_names(folder))).collect::<Runs>()
+    };
+    let later = (1..).map(round).take_while(|runs| !runs.is_empty());
+    [round(0), catalog()].into_iter().chain(later).flatten().collect()
+}
+
+fn for_upgrade() -> Runs {
+    let has_upgrade = |name: &str| {
+        scenarios_file::find(name).is_some_and(|loaded| loaded.scenario.actions().any(|action| action.is_upgrade()))
+    };
+    let written = catalog().into_iter().filter(|(_, name)| has_upgrade(name));
+    written.chain(of_part(Part::Swarm, [swarm::NAME; UPGRADE_DRAWS])).collect()
+}
+
+fn for_patch(index: &Index, near_changes: &[(u32, u32)]) -> Runs {
+    let mut ranked = index.ranked(near_changes);
+    ranked.retain(|name| kept_names("dense").any(|kept| kept == *name));
+    let best = &ranked[..ranked.len().min(DIRECTED)];
+    let others: Vec<&str> = kept_names("dense").filter(|name| !ranked.contains(name)).collect();
+    of_part(Part::Catalog, [best, best, &ranked, &others, best].concat())
+}
+
+impl Set {
+    /// The shipped index orders the runs until `index` is complete. Most branches keep their hashes in another version.
+    pub fn new(software: &Software, index: Index, campaign: u64, bug: Option<Bug>) -> Self {
+        let near_changes = software.apache.as_ref().and_then(|kafka| Some(&kafka.agent.as_ref()?.near_changes[..]));
+        let mut runs = match &software.apache {
+            None => on_own_broker(),
+            Some(_) if software.has_upgrade() => for_upgrade(),
+            Some(_) if index.is_complete() => for_patch(&index, near_changes.unwrap_or_default()),
+            Some(_) => for_patch(&Index::shipped(), near_changes.unwrap_or_default()),
+        };
+
+        let mut scenarios = BTreeMap::from([(swarm::NAME.to_owned(), Named::swarm().on(software))]);
+        for (_, name) in &runs {
+            scenarios.entry(name.clone()).or_insert_with(|| {
+                let scenario = scenarios_file::find(name).expect("it was listed").scenario;
+                Named { scenario, named: name.clone(), flags: Vec::new() }.on(software)
+            });
+        }
+        let all = scenarios.len();
+        scenarios.retain(|_, named| named.is_swarm() || scenarios_spec::refusals(software, &named.scenario).is_empty());
+        runs.retain(|(_, name)| scenarios.contains_key(name));
+
+        let compared = COMPARED[usize::from(software.apache.is_some())];
+        let sample = runs.iter().step_by((runs.len() / compared).max(1)).take(compared).map(|(_, name)| name);
+        runs.extend(of_part(Part::Determinism, sample));
+        let left_out = all - scenarios.len();
+        Set { software: software.clone(), campaign, bug, scenarios, runs, left_out, search: None, index: index.into() }
+    }
+
+    pub fn demands(&self) -> Demands {
+        let software = scenarios_spec::node_software(&self.software, None, Default::default());
+        let checks = checker::CHECKS.iter().filter(|check| software.behavior().turns_off(check.id).is_none());
+        let parts = (0..self.needed()).map(|k| self.run(k).map_or(Part::Swarm, |(part, _)| *part));
+        Demands {
+            runs: parts.collect(),
+            checks: checks.map(|check| check.id.to_owned()).collect(),
+            left_out: self.left_out as u64,
+            ..Demands::default()
+        }
+    }
+
+    /// The number of runs that a pass needs.
+    pub fn needed(&self) -> u64 {
+        self.runs.len() as u64 + self.search.as_ref().map_or(0, |search| search.round().unwrap_or(CORPUS_RUNS))
+    }
+
+    /// A plan with each scenario once. The set decides their order.
+    pub fn plan(&self) -> Plan {
+        Plan {
+            scenarios: self.scenarios.values().cloned().collect(),
+            campaign: self.campaign,
+            runs: Some(self.needed()),
+            shard: (0, 1),
+            jobs: 1,
+            bug: self.bug,
+            compare: true,
+            settings: Vec::new(),
+            seed: None,
+            crash_points: Vec::new(),
+            needs_each: false,
+        }
+    }
+
+    /// Keeps what the runs have recorded, and returns the file.
+    ///
+    /// # Errors
+    /// The cache cannot be written.
+    pub fn save_index(&self, baseline: &str) -> std::io::Result<std::path::PathBuf> {
+        self.index.lock().unwrap_or_else(PoisonError::into_inner).save(baseline)
+    }
+
+    fn run(&self, k: u64) -> Option<&(Part, String)> {
+        self.runs.get(usize::try_from(k).ok()?)
+    }
+
+    fn name_of(&self, k: u64) -> &str {
+        self.run(k).map_or(swarm::NAME, |(_, name)| name)
+    }
+
+    /// The search of a fresh draw, and its number there.
+    fn guided(&self, k: u64) -> Option<(&Search, u64)> {
+        self.search.as_deref().zip(k.checked_sub(self.runs.len() as u64))
+    }
+}
+
+impl Source for Set {
+    fn spec(&self, k: u64) -> RunSpec {
+        match self.guided(k) {
+            Some((search, k)) => search.spec(k),
+            None => self.scenarios[self.name_of(k)].spec(seed_of(self.campaign, k), self.bug),
+        }
+    }
+
+    fn complete(&self, record: &mut Record, spec: &RunSpec, run: Option<Finished>) {
+        let k = record.k;
+        record.drawn = self.name_of(k) == swarm::NAME;
+        if !record.drawn && !record.branches.is_empty() {
+            self.index.lock().unwrap_or_else(PoisonError::into_inner).add(record);
+        }
+        record.branches = Vec::new();
+
+        if let Some((search, own)) = self.guided(k) {
+            record.k = own;
+            search.complete(record, spec, run);
+            record.k = k;
+        }
+    }
+
+    fn is_compared(&self, k: u64) -> bool {
+        matches!(self.run(k), Some((Part::Determinism, _)))
+    }
+
+    fn retries(&self, k: u64) -> u64 {
+        if self.name_of(k) == swarm::NAME { 0 } else { RETRIES }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_set_has_exact_deadlines_and_only_fresh_draws_have_overtime() {
+        let set = Set::new(&Software::default(), Index::default(), 1, None);
+        assert_eq!(set.left_out, 0);
+        assert!((0..set.needed()).all(|k| !set.spec(k).scenario.run.overtime));
+        assert!(set.spec(set.needed()).scenario.run.overtime);
+    }
+
+    #[test]
+    fn a_patch_gets_each_dense_scenario_and_first_those_that_reach_it() {
+        let mut index = Index::default();
+        index.add(&Record { scenario: "dense-retention".to_owned(), branches: vec![7], ..Record::default() });
+        let runs = for_patch(&index, &[(7, 1)]);
+        assert!(runs[..3].iter().all(|(_, name)| name == "dense-retention"));
+        assert_eq!(runs.len(), kept_names("dense").count() + 3);
+    }
+}
