@@ -72,6 +72,8 @@ impl ApacheNodes {
             // The metadata log has two indexes of 10 MiB.
             reserved_bytes: 20 << 20,
             default_linger_ms: Some(10),
+            // Once if it is ahead of its new leader, and again after the truncation that follows.
+            fetch_backoffs: 2,
             logs_failures: true,
             fails_late: true,
             has_known_timers: false,

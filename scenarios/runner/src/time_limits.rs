@@ -107,7 +107,7 @@ fn throttled_pause(scenario: &Scenario) -> Duration {
 }
 
 /// For records to be committed, if packet loss and bandwidth add at most `delay` to the latency. `None` if there is no limit.
-pub(crate) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience> {
+pub(crate) fn patience(scenario: &Scenario, delay: Duration, fetch_backoffs: u32) -> Option<Patience> {
     let network = &scenario.network;
     if delay > LONGEST_DELAY {
         return None;
@@ -121,7 +121,8 @@ pub(crate) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience>
     let waits = if millis(scenario, "replica.fetch.min.bytes", 1) > 1 { wait } else { Duration::ZERO };
     let turns = if has_small_fetches(scenario) { partitions(scenario) } else { 0 };
     let high_watermark = wait + request * 10;
-    let commit = high_watermark + time("replica.fetch.backoff.ms", 1000) + waits + (waits + request) * turns;
+    let backoff = time("replica.fetch.backoff.ms", 1000) * fetch_backoffs;
+    let commit = high_watermark + backoff + waits + (waits + request) * turns;
     Some(Patience {
         high_watermark,
         commit,
@@ -230,6 +231,12 @@ mod tests {
             .as_secs()
         };
         assert_eq!(["", "'follower.replication.throttled.rate' = 65536"].map(seconds), [136, 152]);
+    }
+
+    #[test]
+    fn a_second_backoff_adds_only_its_own_time_and_none_for_the_high_watermark() {
+        let [once, twice] = [1, 2].map(|backoffs| patience(&Scenario::default(), Duration::ZERO, backoffs).unwrap());
+        assert_eq!((twice.commit, twice.high_watermark), (once.commit + Duration::from_secs(1), once.high_watermark));
     }
 
     #[test]

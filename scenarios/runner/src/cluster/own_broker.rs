@@ -42,6 +42,7 @@ impl OwnBroker {
             has_eligible_leaders: true,
             reserved_bytes: 0,
             default_linger_ms: None,
+            fetch_backoffs: 1,
             logs_failures: false,
             fails_late: false,
             has_known_timers: true,

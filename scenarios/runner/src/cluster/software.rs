@@ -73,6 +73,8 @@ pub struct Behavior {
     pub reserved_bytes: u64,
     /// The longest default of `append.linger.ms`. `None` if its coordinators write at once.
     pub default_linger_ms: Option<u64>,
+    /// How often a follower can wait for `replica.fetch.backoff.ms` after one change of its leader.
+    pub fetch_backoffs: u32,
     /// Its log shows exceptions, and why a process has exited.
     pub logs_failures: bool,
     /// A process can end long after the fault that it has met, or report a failed directory only then.

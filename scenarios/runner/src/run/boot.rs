@@ -77,7 +77,8 @@ pub(super) fn start_nodes(
     if scenario.network.loss.ppm > 0 || scenario.network.bandwidth.is_some() {
         let (shared, scenario) = (shared.clone(), scenario.clone());
         world.on_longest_delay(move |delay| {
-            shared.judge(|judge| judge.context_mut().patience = time_limits::patience(&scenario, delay));
+            let patience = time_limits::patience(&scenario, delay, shared.behavior().fetch_backoffs);
+            shared.judge(|judge| judge.context_mut().patience = patience);
         });
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// Why a cluster of this scenario can stand still without a fault.
 pub(super) fn limits(scenario: &Scenario) -> Result<ProgressLimits, &'static str> {
     let (pace, patience) = pace(scenario)
-        .zip(patience(scenario, Duration::ZERO))
+        .zip(patience(scenario, Duration::ZERO, 1))
         .ok_or("this network always loses or throttles packets")?;
     let has_missing_topic =
         scenario.actions().any(|action| matches!(action, Action::CreateTopic(_) | Action::DeleteTopic(_)));

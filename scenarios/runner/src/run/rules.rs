@@ -22,7 +22,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule, behavior: &Behav
         },
         nodes: scenario.cluster.node_ids().map(|node| (node, node_name(node))).lean_collect(),
         voters: scenario.cluster.controller_ids().collect(),
-        patience: time_limits::patience(scenario, Duration::ZERO),
+        patience: time_limits::patience(scenario, Duration::ZERO, behavior.fetch_backoffs),
         pace: time_limits::pace(scenario)
             .map(|pace| checker::Pace { round: pace.round + linger(scenario, behavior), ..pace }),
         commit_timeout_ms: behavior.probes.as_ref().map(|_| millis(scenario, "offsets.commit.timeout.ms", 5000)),
