@@ -288,6 +288,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/log-restart-interrupted",
     "regressions/log-start-forgotten",
     "regressions/long-transaction-timeout",
+    "regressions/lost-offset-is-committed-again",
     "regressions/lost-response-between-brokers",
     "regressions/many-small-segments",
     "regressions/nearby-replica-without-record",

@@ -44,6 +44,10 @@ impl Traffic {
             Observation::Appended(fact) => {
                 remember(&mut self.appends, APPENDS, (source.at, self.bytes));
                 self.bytes += u64::from(fact.size);
+                // After a loss, the former high watermarks say nothing about the new records at their offsets.
+                if let Some(moves) = self.watermarks.get_mut(&(fact.partition, source.node)) {
+                    while moves.pop_back_if(|(_, offset)| *offset > fact.base).is_some() {}
+                }
             }
             Observation::HighWatermark(fact) if fact.partition != TopicIdPartition::METADATA => {
                 let moves = self.watermarks.entry((fact.partition, source.node)).or_default();
