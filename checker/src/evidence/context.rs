@@ -242,6 +242,13 @@ pub struct ProgressLimits {
 }
 
 impl Patience {
+    /// Whether a follower can leave the ISR this long after a new leader was registered, without a fault. If it asks before that leader
+    /// knows of its role, the error comes with a waiting fetch. After its backoff, another fetch can be waiting.
+    pub(crate) fn may_lag_at_first(&self, age: Duration) -> bool {
+        let lag_time = self.lag.saturating_sub(self.commit) * 2 / 3;
+        (lag_time..=self.commit + self.high_watermark).contains(&age)
+    }
+
     pub(crate) fn high_watermark_ns(&self) -> u64 {
         u64::try_from(self.high_watermark.as_nanos()).unwrap_or(u64::MAX)
     }
@@ -535,4 +542,19 @@ impl Context {
 pub(crate) fn seconds(at: SimTime) -> String {
     cite::with(|facts| facts.latest_ns = facts.latest_ns.max(Some(at.0)));
     format!("{}.{:03}s", at.0 / 1_000_000_000, at.0 / 1_000_000 % 1000)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_follower_may_lag_only_if_two_waits_and_a_backoff_exceed_the_lag_time() {
+        let may_lag = |(lag_time, age): (u64, u64)| {
+            let [high_watermark, commit, lag] = [600, 1600, lag_time * 3 / 2 + 1600].map(Duration::from_millis);
+            let patience = Patience { high_watermark, commit, lag, fencing: lag, per_mebibyte: lag };
+            patience.may_lag_at_first(Duration::from_millis(age))
+        };
+        assert_eq!([(2000, 2100), (2000, 1900), (2000, 2300), (3000, 2100)].map(may_lag), [true, false, false, false]);
+    }
 }

@@ -64,6 +64,8 @@ pub(crate) struct Calm {
 struct Partition {
     registration: PartitionChanged,
     registered: SimTime,
+    /// When its leader epoch was first registered.
+    elected: SimTime,
     /// When the registration, or the role or place of a replica, last changed.
     changed: SimTime,
 }
@@ -197,10 +199,12 @@ impl Calm {
         let (ctx, at) = (source.ctx, source.at);
         let changed = match fact {
             Observation::PartitionChanged(fact) => {
-                let known = self.partitions.get(&fact.partition).map(|known| known.registration.partition_epoch);
-                if known < Some(fact.partition_epoch) {
-                    self.partitions
-                        .insert(fact.partition, Partition { registration: fact.clone(), registered: at, changed: at });
+                let known = self.partitions.get(&fact.partition);
+                if known.is_none_or(|known| known.registration.partition_epoch < fact.partition_epoch) {
+                    let same_epoch = known.filter(|known| known.registration.leader_epoch == fact.leader_epoch);
+                    let elected = same_epoch.map_or(at, |known| known.elected);
+                    let partition = Partition { registration: fact.clone(), registered: at, elected, changed: at };
+                    self.partitions.insert(fact.partition, partition);
                 }
                 fact.partition
             }
@@ -271,7 +275,11 @@ impl Calm {
                 (patience.fencing, Some(format!("{} was fenced", ctx.node_name(fact.broker))))
             }
             Observation::IsrProposed(fact) if ctx.pace.is_some_and(|pace| pace.replicates_at_once) => {
-                let known = self.partitions.get(&fact.partition).map(|known| &known.registration);
+                let known = self.partitions.get(&fact.partition);
+                if known.is_some_and(|known| patience.may_lag_at_first(between(known.elected, source.at))) {
+                    return;
+                }
+                let known = known.map(|known| &known.registration);
                 let isr = known.filter(|known| known.partition_epoch == fact.partition_epoch).map(|known| &known.isr);
                 let left = isr.into_iter().flatten().find(|member| !fact.isr.contains(member));
                 let what = |node: &NodeId| {
