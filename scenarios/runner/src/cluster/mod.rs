@@ -43,6 +43,7 @@ pub use encoding::{OBSERVATION, decode, encode};
 pub use layout::Layout;
 pub use own_broker::OwnBroker;
 pub(crate) use replica_files::batch_end;
+pub(crate) use scan::have_same_partitions;
 pub use scan::{controllers_agree, end_state, metadata_ends};
 pub use software::{Behavior, NodeSoftware, NodeStart};
 pub use traffic::scenery;

@@ -164,6 +164,12 @@ pub fn metadata_ends(cluster: &Cluster) -> impl Iterator<Item = Offset> {
     running.filter_map(|node| cluster.shared.metadata_end(*node))
 }
 
+/// Whether no change of a partition is on its way to a running node.
+pub(crate) fn have_same_partitions(cluster: &Cluster) -> bool {
+    let epochs = |image: &ImageEnd| image.partitions.values().map(|known| known.partition_epoch).collect::<Vec<_>>();
+    images(cluster).windows(2).all(|pair| epochs(&pair[0]) == epochs(&pair[1]))
+}
+
 /// The metadata that each running node has replayed.
 fn images(cluster: &Cluster) -> Vec<ImageEnd> {
     let running = cluster.hosts.keys().filter(|node| is_up(cluster, **node));

@@ -8,7 +8,7 @@ use super::options::Phase;
 use super::readable::{ReadablePartitions, has_transactions, wait_for_timeouts};
 use super::rules;
 use super::setup::Setup;
-use crate::cluster::{Cluster, end_state, metadata_ends};
+use crate::cluster::{Cluster, end_state, have_same_partitions, metadata_ends};
 use crate::partition_rules;
 use crate::recorder::{Sending, digest, moment, outcome, value_bytes};
 use crate::workload::{self, ProducerIds};
@@ -104,8 +104,8 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     let metadata_end = metadata_ends(cluster).max();
     let is_everywhere = || metadata_ends(cluster).min() >= metadata_end;
     let _ = world.wait_for(world.now() + Duration::from_secs(10), Duration::from_millis(5), is_everywhere).await;
-    // Controllers and coordinators write records on timers. Just after one, high watermarks differ.
-    let agree = || recovery.is_caught_up(cluster);
+    // Controllers and coordinators write records on timers. Just after one, high watermarks or leaders differ.
+    let agree = || recovery.is_caught_up(cluster) && have_same_partitions(cluster);
     let _ = world.wait_for(world.now() + Duration::from_secs(10), Duration::from_millis(5), agree).await;
     let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
     let convergence = Convergence {
