@@ -144,10 +144,20 @@ fn symptom(report: &RunReport, violation: &Violation) -> String {
     parts.collect::<Vec<_>>().join(", ")
 }
 
+/// The ledger traces all violations with one documented reason to the same cause. The first one and the first loss stand for them.
+fn is_only_effect(report: &RunReport, violation: &Violation) -> bool {
+    let Some(reason) = Reason::of(violation) else { return false };
+    let all: Vec<&Violation> = report.violations.iter().filter(|other| Reason::of(other) == Some(reason)).collect();
+    let is_loss = |other: &&Violation| CheckInfo::find(&other.check).is_some_and(|check| check.is_loss);
+    let losses = all.iter().copied().filter(is_loss).collect();
+    [losses, all].into_iter().filter_map(crate::cause::first_of).all(|first| first != violation)
+}
+
 /// Each violation with its kind, and whether that name points to one cause in any scenario.
 fn classified(report: &RunReport) -> impl DoubleEndedIterator<Item = (&Violation, String, bool)> {
     let known = report.timeline.kafka.as_ref().map(|kafka| &kafka.known_violations[..]).unwrap_or_default();
-    report.violations.iter().enumerate().map(|(index, violation)| {
+    let counted = report.violations.iter().enumerate().filter(|(_, violation)| !is_only_effect(report, violation));
+    counted.map(|(index, violation)| {
         let check = &violation.check;
         match (known.get(index).and_then(Option::as_ref), group_of(violation)) {
             (Some(bug), _) => (violation, format!("{KNOWN}{bug}"), true),
