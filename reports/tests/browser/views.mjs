@@ -77,6 +77,25 @@ async function check(page, name, patterns) {
   assert.deepEqual(errors, []);
 }
 
+async function checkSystem(page, file) {
+  await page.goto(`${pathToFileURL(file).href}#t=3.500s`);
+  await page.waitForSelector('.caption b');
+  const services = await page.evaluate('explorer.run.services');
+  const [db, load] = ['db', 'load'].map((name) => services.find((service) => service.name === name));
+  assert.deepEqual([db.peers, load.peers], [[], ['db']]);
+  assert.equal(Math.round((db.down[1].to - db.down[1].from) / 1e6), 2, 'the lane has the time without a process');
+
+  await page.waitForSelector('#output .now');
+  const [shown, marked] = await page.$eval('input[type=search][aria-label="Filter the output"]', (filter) => {
+    filter.value = 'load row';
+    filter.oninput();
+    const list = filter.parentElement.nextElementSibling;
+    return [list.querySelectorAll('li:not([hidden])').length, list.querySelector('.now').textContent];
+  });
+  assert.equal(shown, 6);
+  assert.match(marked, /row 3/);
+}
+
 const executablePath = ['/usr/bin/chromium', '/usr/bin/google-chrome'].find(existsSync);
 const browser = await puppeteer.launch({ executablePath, args: ['--no-sandbox'] });
 for (const [name, patterns] of Object.entries(SHOWN)) {
@@ -88,4 +107,8 @@ for (const [name, patterns] of Object.entries(SHOWN)) {
   });
   await page.close();
 }
+// A machine that cannot run guests has no such page.
+const system = resolve(process.argv[2], 'page-system/report.html');
+if (existsSync(system)) await checkSystem(await browser.newPage(), system);
+else console.log('SKIP the page of a system');
 await browser.close();
