@@ -76,7 +76,8 @@ mod tests {
 
     #[test]
     fn the_line_keeps_a_name_that_looks_like_a_command() {
-        let test = FixTest { scenario: quote_path("a run --seed 7.toml"), arguments: " -- go run . --until".to_owned() };
+        let test =
+            FixTest { scenario: quote_path("a run --seed 7.toml"), arguments: " -- go run . --until".to_owned() };
         assert!(test.line(4, 30).ends_with(" explore 'a run --seed 7.toml' --seeds 44 -- go run . --until"));
     }
 }

@@ -67,3 +67,20 @@ def test_a_regression_is_new_only_against_a_release_without_it(tmp_path, baselin
 @pytest.mark.parametrize("file", sorted(ROOT.glob("scenarios/tests/apache/upgrades/*.toml")), ids=lambda file: file.stem)
 def test_a_drawn_upgrade_raises_no_false_alarm(tmp_path, file):
     assert_no_false_alarm(tmp_path, file.stem, file, "--upgrade-to", NEWEST, release="3.9.1")
+
+
+def test_equal_bytecode_passes_without_a_run(tmp_path):
+    code, report, _ = trial(tmp_path, "verify", "--kafka", NEWEST, "--baseline", NEWEST)
+    assert (code, report["verdict"], report["campaign"]["runs"]) == (0, "pass", 0)
+
+
+@pytest.mark.long
+def test_a_delay_at_a_map_shows_a_race_and_a_wrong_site_is_refused(tmp_path):
+    file = ROOT / "scenarios/tests/inputs/KAFKA-19857.toml"
+    code, report, _ = trial(tmp_path, "explore", file, "--kafka", "4.0.0", "--seeds", 30, "--fail-fast", "--no-shrink")
+    assert code == 10 and "IllegalStateException" in report["failures"][0]["check"]
+
+    (tmp_path / "wrong.toml").write_text(file.read_text().replace(":89", ":88"))
+    words = [os.environ["TRIAL"], "run", "wrong.toml", "--kafka", "4.0.0"]
+    done = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert done.returncode == 14 and "CoordinatorExecutorImpl:89" in done.stderr, done.stderr

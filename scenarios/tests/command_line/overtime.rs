@@ -43,6 +43,25 @@ fn a_written_limit_stays_exact_and_a_used_up_budget_is_no_pass() {
 }
 
 #[test]
+fn a_slow_client_passes_and_a_later_fault_does_not_excuse_a_stuck_one() {
+    let user = User::new();
+    for (linger, code, phrase) in [("60s", 0, "the work of a client took 60.0 s"), ("500s", 10, "did not pass either")]
+    {
+        let text = format!(
+            "name = 'a'
+            cluster = {{ brokers = 1, controllers = 1 }}
+            topic = [{{ name = 't', replication-factor = 1 }}]
+            step = [{{ at = '100s', pause = {{ node = 'broker-1', for = '1s' }} }}]
+            run = {{ duration = '102s', overtime = true }}
+            [[workload]]
+            produce = {{ topic = 't', rate = '6/m', value-bytes = '16', linger = '{linger}', delivery-timeout = '600s' }}"
+        );
+        user.write("a.toml", &text);
+        user.sees(RUN, code, &[phrase]);
+    }
+}
+
+#[test]
 fn fail_fast_ends_a_run_after_its_first_violation() {
     let user = User::new();
     let text = scenarios::file::find("dense-unclean-election").unwrap().text.replace("13s", "300s");
