@@ -138,7 +138,6 @@ fn proof(index: &Index<'_>, ctx: &Context, wait: &Wait<'_>, (from, to): (SimTime
         Scope::Group(group) => ("commit of", cite::subject(SubjectKind::Group, group)),
         Scope::TransactionalId(id) => ("request of", cite::subject(SubjectKind::TransactionalId, id)),
     };
-    cite::with(|facts| facts.overdue_ns = Some((from.0, from.0 + limit.as_nanos() as u64)));
     let evidence = vec![
         format!("no {work} {subject} succeeded from {} to {}", ctx.time(wait.from), ctx.time(wait.to)),
         format!(
@@ -166,7 +165,8 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
             .fold(wait.from, SimTime::max);
 
         let overlaps = limits.calm.iter().map(|(from, to)| (free.max(*from), wait.to.min(*to)));
-        let Some(calm) = overlaps.filter(|(from, to)| from <= to).max_by_key(|(from, to)| between(*from, *to)) else {
+        let mut overlaps = overlaps.filter(|(from, to)| from <= to);
+        let Some(calm) = overlaps.clone().max_by_key(|(from, to)| between(*from, *to)) else {
             continue;
         };
 
@@ -175,6 +175,9 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
         let waited = between(calm.0, calm.1);
         if waited > limit.saturating_mul(ctx.overtime.unwrap_or(1)) {
             result.find(CLIENT_PROGRESS, ctx, reason, Some(calm.0.0 + limit.as_nanos() as u64), || {
+                // Overtime counts from the first deadline that it has missed, or each fault would give it more.
+                let (began, _) = overlaps.find(|(from, to)| between(*from, *to) > limit).unwrap_or(calm);
+                cite::with(|facts| facts.overdue_ns = Some((began.0, began.0 + limit.as_nanos() as u64)));
                 proof(index, ctx, &wait, calm, limit)
             });
         } else if waited > limit {
