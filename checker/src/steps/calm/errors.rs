@@ -122,6 +122,10 @@ impl Members {
 
     pub(super) fn replied(&mut self, call: Call, reply: &Reply) {
         let [(About::Group(group, member), code)] = &reply.results[..] else { return };
+        // A heartbeat that leaves is about no member, like a request for offsets.
+        if member.as_str().is_empty() {
+            return;
+        }
         match reply.api {
             "Heartbeat" | "ConsumerGroupHeartbeat" | "StreamsGroupHeartbeat" if code.is_none() && reply.is_answered => {
                 self.served.insert((group.clone(), member.clone()), call.sent)
