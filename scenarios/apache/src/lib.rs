@@ -24,7 +24,7 @@ mod upgrade;
 mod warm;
 
 pub use jars::Unavailable;
-pub use known::known_bugs;
+pub use known::{known_bugs, listed_bugs};
 pub use software::ApacheNodes;
 pub use supported::{MAX_NODES, NODE_BYTES};
 
