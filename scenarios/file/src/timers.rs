@@ -79,7 +79,7 @@ impl Scenario {
             .collect()
     }
 
-    /// The timers that nobody has chosen, and that are longer in production.
+    /// The timers for which the scenario uses our short default instead of production's value.
     #[doc(hidden)]
     pub fn short_timers(&self) -> Vec<&'static Timer> {
         if self.defaults == Preset::Production {
