@@ -184,7 +184,7 @@ fn no_sentence_contradicts_the_observations() {
 }
 
 #[test]
-#[ignore = "it takes half an hour"]
+#[ignore = "it runs the whole catalog and 100 draws"]
 fn no_sentence_of_the_catalog_or_the_swarm_contradicts_the_observations() {
     // `SENTENCE_RUNS=swarm:7,idle:1` repeats single runs.
     if let Ok(runs) = std::env::var("SENTENCE_RUNS") {
