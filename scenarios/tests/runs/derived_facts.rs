@@ -68,3 +68,19 @@ fn derived_facts_agree_with_what_our_broker_reports() {
         assert!(missing.is_empty() && invented.is_empty(), "{name}: missing: {missing:#?}; invented: {invented:#?}");
     }
 }
+
+/// Only some seeds have the order of events that each file describes.
+#[test]
+fn facts_that_the_files_show_late_or_never_raise_no_false_alarm() {
+    for (text, seeds) in
+        [(include_str!("../derived/elected-again.toml"), 5), (include_str!("../derived/vote-before-exit.toml"), 30)]
+    {
+        let mut scenario: scenarios_file::Scenario = text.parse().unwrap();
+        scenario.cluster.software.is_derived = true;
+        for seed in 1..=seeds {
+            let broker = Arc::new(OwnBroker::new(true));
+            let (report, _) = run_with(&scenario, seed, &Options::default(), broker, Arc::new(Workloads));
+            assert_eq!(report.verdict, Verdict::Pass, "{}, seed {seed}: {:?}", scenario.name, report.violations);
+        }
+    }
+}

@@ -19,6 +19,11 @@ impl Deriver {
         if self.has(Probe::Watermark) {
             return;
         }
+        // A leader that was elected again can commit with its new ISR before its files show that epoch.
+        if self.waits_for_isr(key, to) {
+            self.lead_next_epoch(key);
+        }
+
         let replica = self.replica(key);
         let (partition, log_end) = (replica.partition, replica.end);
         let (leader_epoch, role, high_watermark) = match replica.role {
@@ -31,6 +36,17 @@ impl Deriver {
         if high_watermark > replica.high_watermark {
             self.set_high_watermark(key, HighWatermark { partition, leader_epoch, high_watermark, log_end, role });
         }
+    }
+
+    /// Whether this replica leads, and a follower in its ISR has never had the records below `end`.
+    fn waits_for_isr(&self, key: &Key, end: Offset) -> bool {
+        let leader = &self.replicas[key];
+        let lacks_records = |member: &NodeId| {
+            let own_end = self.replicas.get(&(*member, key.1.clone())).map(|own| own.end);
+            own_end.max(leader.copied.get(member).copied()) < Some(end)
+        };
+        let mut followers = leader.isr.iter().filter(|member| **member != key.0);
+        matches!(leader.role, Role::Leader(_)) && leader.high_watermark < end && followers.any(lacks_records)
     }
 
     /// A leader without followers sends no message with its high watermark.
@@ -153,14 +169,15 @@ impl Deriver {
         Some(())
     }
 
-    /// A follower has begun to lead in the next epoch for which it was elected.
+    /// A replica has begun to lead in the next epoch for which it was elected.
     pub(super) fn lead_next_epoch(&mut self, key: &Key) -> Option<()> {
         if self.has(Probe::Isr) {
             return None;
         }
         let replica = &self.replicas[key];
-        let (partition, Role::Follower(followed)) = (replica.partition, replica.role) else { return None };
-        let mut later = self.elected.range((partition, followed.next())..).take_while(|((id, _), _)| *id == partition);
+        let (Role::Follower(known) | Role::Leader(known)) = replica.role else { return None };
+        let partition = replica.partition;
+        let mut later = self.elected.range((partition, known.next())..).take_while(|((id, _), _)| *id == partition);
         let (&(_, epoch), _) = later.find(|(_, elected)| **elected == key.0)?;
         self.lead(key.0, partition, epoch)
     }
@@ -176,6 +193,7 @@ impl Deriver {
         // A leader that stays in the next epoch can use the new ISR before its files show that epoch.
         let (key, _) =
             self.leading(leader, partition).filter(|(_, epoch)| [*epoch, epoch.next()].contains(&leader_epoch))?;
+        self.replica(&key).isr = fact.isr.to_vec();
         self.report(leader, fact);
         self.commit_alone(&key)
     }

@@ -1,7 +1,7 @@
 //! What messages show: who follows whom, how far, and which high watermarks a leader has.
 
 use super::Deriver;
-use super::replicas::{Key, Role};
+use super::replicas::{Key, Replica, Role};
 use crate::cluster::frames::Message;
 use crate::cluster::probes::Probe;
 use broker_types::observation::{Acknowledged, BecameFollower, IsrProposed};
@@ -10,6 +10,7 @@ use broker_wire::messages::convert::from_uuid;
 use broker_wire::messages::share::ShareFetchResponse;
 use broker_wire::messages::{
     AlterPartitionRequest, DeleteRecordsResponse, FetchRequest, FetchResponse, ProduceRequest, ProduceResponse,
+    VoteRequest,
 };
 use broker_wire::{ApiKey, Request, Response};
 
@@ -52,6 +53,9 @@ impl Deriver {
     pub(super) fn message_sent(&mut self, message: &Message) -> Option<()> {
         let (client, server) = (self.node_on(message.client), self.node_on(message.server)?);
         let request = message.call.request.as_deref().filter(|_| is_evidence(message.call.api));
+        if let Some(Request::Vote(vote)) = request {
+            self.vote_sent(message, (client, server), vote);
+        }
         if message.response.is_none() {
             let client = client?;
             if !self.process(client)?.is_registered && message.call.api == ApiKey::WriteTxnMarkers {
@@ -59,7 +63,6 @@ impl Deriver {
             }
             return match (request, message.call.api) {
                 (Some(Request::Fetch(fetch)), _) => self.follower_fetches(message, (client, server), fetch),
-                (Some(Request::Vote(vote)), _) => self.vote_requested(client, vote),
                 (Some(Request::AlterPartition(change)), _) if !self.has(Probe::Isr) => {
                     self.isr_proposed(client, change)
                 }
@@ -83,10 +86,6 @@ impl Deriver {
             (Request::Produce(produce), Some(Response::Produce(body))) => {
                 self.written_by_name(server, produce);
                 (produce.acks == -1).then(|| self.acknowledged(server, &body))?
-            }
-            (Request::Vote(vote), Some(Response::Vote(body))) => {
-                body.topics.first()?.partitions.first().filter(|one| one.vote_granted && one.error_code == 0)?;
-                self.vote_given(server, vote)
             }
             (Request::AlterPartition(change), Some(_)) => {
                 proposals(change).for_each(|fact| _ = self.report_isr(fact.partition));
@@ -112,6 +111,21 @@ impl Deriver {
             (_, Some(_)) => None,
             (_, None) => self.cannot_read(server, message.call.api),
         }
+    }
+
+    /// A node stores its vote before it sends it. So the vote also counts if the process has ended before its message is read here.
+    fn vote_sent(
+        &mut self,
+        message: &Message,
+        (client, server): (Option<NodeId>, NodeId),
+        vote: &VoteRequest,
+    ) -> Option<()> {
+        if message.response.is_none() {
+            return self.vote_requested(client?, vote);
+        }
+        let Response::Vote(body) = message.decode_response()? else { return None };
+        body.topics.first()?.partitions.first().filter(|answer| answer.vote_granted && answer.error_code == 0)?;
+        self.vote_given(server, vote)
     }
 
     fn cannot_read(&self, node: NodeId, api: ApiKey) -> Option<()> {
@@ -224,9 +238,8 @@ impl Deriver {
                 }
                 let Some(key) = self.used(node, partition) else { continue };
                 // Only a leader answers a replica, or has a higher watermark than all others. Its files can show that later.
-                if is_from_replica(request)
-                    || self.committed.get(&partition).is_some_and(|known| known.0 < one.high_watermark)
-                {
+                let is_ahead = self.committed.get(&partition).is_some_and(|known| known.0 < one.high_watermark);
+                if matches!(self.replica(&key).role, Role::Follower(_)) && (is_from_replica(request) || is_ahead) {
                     self.lead_next_epoch(&key);
                 }
                 // A follower that serves consumers has its high watermark from a message of its leader.
@@ -259,7 +272,7 @@ impl Deriver {
                 let Some(partition) = self.partition(from_uuid(topic.topic_id), &topic.name, one.index) else {
                     continue;
                 };
-                let Some((key, leader_epoch)) = self.leading(node, partition) else { continue };
+                let Some((key, _)) = self.leading(node, partition) else { continue };
                 let (base, leader) = (Offset(one.base_offset), &self.replicas[&key]);
                 let Some(batch) = leader.log.batch_at(base) else { continue };
                 let end = batch.summary().end_offset();
@@ -269,7 +282,9 @@ impl Deriver {
                 };
                 let isr_size = u32::try_from(self.hosts.keys().filter(has_copy).count()).unwrap_or(u32::MAX);
                 self.raise_high_watermark(&key, end);
-                let high_watermark = self.replica(&key).high_watermark;
+                let Replica { role: Role::Leader(leader_epoch), high_watermark, .. } = self.replicas[&key] else {
+                    continue;
+                };
                 self.report(
                     node,
                     Acknowledged { partition, leader_epoch, base, last: end + -1, high_watermark, isr_size },

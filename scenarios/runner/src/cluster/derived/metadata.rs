@@ -209,8 +209,9 @@ impl Deriver {
             if self.image.partition(partition).is_some_and(|known| known.leader_epoch > fact.leader_epoch)
                 && !self.has(Probe::Isr)
                 && let Some(leader) = leader
-                && self.leading(leader, partition).is_some_and(|(_, epoch)| epoch == fact.leader_epoch)
+                && let Some((key, _)) = self.leading(leader, partition).filter(|(_, epoch)| *epoch == fact.leader_epoch)
             {
+                self.replica(&key).isr = fact.isr.to_vec();
                 self.report(leader, fact);
             }
             self.report_isr(partition);

@@ -41,8 +41,9 @@ pub(super) struct Replica {
     pub(super) end: Offset,
     pub(super) high_watermark: Offset,
     pub(super) role: Role,
-    /// While it leads: where its epoch starts, and up to where each follower has shown that it has this log.
+    /// While it leads: where its epoch starts, its ISR, and up to where each follower has shown that it has this log.
     pub(super) epoch_start: Offset,
+    pub(super) isr: Vec<NodeId>,
     pub(super) copied: LeanMap<NodeId, Offset>,
     /// The followers outside the ISR that have fetched, or were unfenced, since the last change of the partition that added no member.
     pub(super) fetching: BTreeSet<NodeId>,
@@ -66,6 +67,7 @@ impl Replica {
             high_watermark: Offset::ZERO,
             role: Role::None,
             epoch_start: Offset::ZERO,
+            isr: Vec::new(),
             copied: LeanMap::new(),
             fetching: BTreeSet::new(),
             gap_end: None,
@@ -522,6 +524,7 @@ impl Deriver {
         let registration = self.image.partition(partition).filter(|known| known.leader_epoch == leader_epoch);
         let registered = registration.map_or(vec![key.0], |known| known.isr.clone()).into();
         let isr = self.probed(key).led.clone().map_or(registered, |led| led.isr);
+        self.replica(key).isr = isr.to_vec();
         self.report(key.0, BecameLeader { partition, leader_epoch, start, isr });
         self.coordinator_elected(key, leader_epoch, start)
     }
