@@ -72,9 +72,11 @@ fn derived_facts_agree_with_what_our_broker_reports() {
 /// Only some seeds have the order of events that each file describes.
 #[test]
 fn facts_that_the_files_show_late_or_never_raise_no_false_alarm() {
-    for (text, seeds) in
-        [(include_str!("../derived/elected-again.toml"), 5), (include_str!("../derived/vote-before-exit.toml"), 30)]
-    {
+    for (text, seeds) in [
+        (include_str!("../derived/elected-again.toml"), 5),
+        (include_str!("../derived/vote-before-exit.toml"), 30),
+        (include_str!("../derived/fetch-after-deletion.toml"), 6),
+    ] {
         let mut scenario: scenarios_file::Scenario = text.parse().unwrap();
         scenario.cluster.software.is_derived = true;
         for seed in 1..=seeds {
