@@ -307,6 +307,7 @@ impl Deriver {
                 let leading = self.partition(topic.topic, "", one.partition).and_then(|id| self.leading(node, id));
                 if let Some(((key, _), last)) = leading.zip(one.acquired.iter().map(|records| records.last).max()) {
                     self.raise_high_watermark(&key, last + 1);
+                    self.served(&key, last + 1);
                 }
             }
         }

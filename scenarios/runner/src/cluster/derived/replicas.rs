@@ -458,6 +458,18 @@ impl Deriver {
         }
     }
 
+    /// The node has served the records below `end`. They can be from its cleaner's segment, if that still waits for its name.
+    pub(super) fn served(&self, key: &Key, end: Offset) -> Option<()> {
+        let Replica { partition, ref log, cleaner_wrote, .. } = self.replicas[key];
+        let (from, at) = cleaner_wrote.filter(|(base, _)| *base < end)?;
+        let folder = self.folder(key)?;
+        folder.disk.len(&format!("{}{:020}.log.cleaned", folder.path, from.0))?;
+
+        let active = log.segments.last()?.base;
+        let fact = Cleaned { partition, from, until: end.min(active), active, decided: self.decided(key.0) };
+        self.shared.judge(|judge| judge.cleaned_since(at, key.0, &fact))
+    }
+
     fn decided(&self, node: NodeId) -> Decided {
         let wall_ms = self.world.env(self.hosts[&node]).map_or(0, |env| env.wall().0);
         Decided { wall_ms, metadata_end: self.shared.metadata_end(node).unwrap_or_default() }
