@@ -220,6 +220,9 @@ def freeze_broker(broker: Path, out: Path, version: int) -> None:
     def record_end(data: Path) -> None:
         (data / "ended-ms.txt").write_text(str(time.time_ns() // 1_000_000))
 
+    # Version 6 has no new format of the broker.
+    if version == 6:
+        return
     for name, ending in ENDINGS.items():
         # Version 5 has the data directories of version 4. Its store has an identity, and `broker dev` may print more.
         if version < 5 or name == "stopped":

@@ -3,7 +3,7 @@
 
 It leaves out the examples, schemas, catalog files, help texts and public paths that an earlier release has.
 
-Needs confluent-kafka, kcat, cc, Java, Maven, and in KAFKA_LIBS the folder with the jars of .ci/kafka/pom.xml.
+Needs confluent-kafka, kcat, cc, Java, Maven, Node, and in KAFKA_LIBS the folder with the jars of .ci/kafka/pom.xml.
 The tests that read the result are listed in CONTRIBUTING.md.
 """
 
@@ -23,16 +23,21 @@ from data_directories import freeze_broker
 from public_paths import freeze_paths
 
 HERE = Path(__file__).resolve().parent
-# The version of the run folders that a release writes, if it is not the latest.
-VERSIONS = {"7e41871": 1, "154ba51": 2, "55cbfc5": 3, "7e3fd76": 4}
-LATEST = 5
+# The number of each release but the latest. Up to 5, it is also the version of its run folders.
+VERSIONS = {"7e41871": 1, "154ba51": 2, "55cbfc5": 3, "7e3fd76": 4, "e153dd3": 5}
+LATEST = 6
 # The first version that can run the scenarios whose names begin with this word.
-FIRST_VERSIONS = {"transactions": 2, "tiered": 4}
+FIRST_VERSIONS = {"transactions": 2, "tiered": 4, "mark": 6}
 # Version 5 has the histories of version 4, so one run for each kind of clients is enough.
-RUNS_FROM_VERSION_5 = ("no-fault", "transactions", "tiered-groups")
+RUNS_OF_VERSION_5 = ("no-fault", "transactions", "tiered-groups")
 COPIES = ["--copies", "orders:invoices", "--records", "20", "--expect", "at-least-once"]
 KCAT = "kcat -b 127.0.0.1:9092 -K :"
 COPIER = ["sh", "-c", f"{KCAT} -C -e -t orders | {KCAT} -P -t invoices"]
+# Lets the page's own module write the link to a run of the playground.
+LINK_WRITER = """
+const { fragmentOf } = await import(`data:text/javascript,${encodeURIComponent(process.argv[1])}`);
+console.log(await fragmentOf(JSON.parse(process.argv[2])));
+"""
 
 
 def output(*command: str | Path) -> str:
@@ -97,21 +102,27 @@ class Trial:
         assert done.returncode in codes, done
         return done
 
-    def record(self, name: str, command: str, *words: str) -> None:
-        self.run(command, "--seed", "1", "--out", f"runs/{name}", *words)
+    def record(self, name: str, command: str, *words: str, codes: tuple[int, ...] = (0, 10)) -> None:
+        self.run(command, "--seed", "1", "--out", f"runs/{name}", *words, codes=codes)
         # From version 3, a folder also has findings that its history alone does not show.
         of_folder = [(f"{name}.folder", name)] if self.version >= 3 else []
         for file, history in [(name, f"{name}/history.jsonl"), *of_folder]:
-            checked = self.run("check", f"runs/{history}", "--format", "json")
+            checked = self.run("check", f"runs/{history}", "--format", "json", codes=(0, *codes))
             verdict = json.loads(checked.stdout)[0] | {"exit": checked.returncode}
             write(self.out / "verdicts" / f"{file}.json", json.dumps(verdict))
 
     def record_shards(self, prefix: str, command: str, *words: str) -> None:
         for shard in ("0/2", "1/2"):
             self.run(command, "--shard", shard, "--out", f"{prefix}shards", *words, codes=(0, 10, 11))
-        merged = self.run("merge", f"{prefix}shards", "--out", "merged", "--format", "json")
+        merged = self.run("merge", f"{prefix}shards", "--out", "merged", "--format", "json", codes=(0, 10, 11))
         write(self.out / f"{prefix}merged.json", merged.stdout)
         shutil.rmtree(self.out / "merged")
+
+
+def record_hunt(trial: Trial, runs: int) -> None:
+    # This copier ignores a refused write, so the hunt has a failure to reduce.
+    hunt = ["hunt", "one-broker.toml", "--simulated", "--runs", str(runs), "--tries", "1"]
+    trial.record_shards("hunt-", *hunt, *COPIES, "--", *COPIER[:-1], f"{COPIER[-1]}; true")
 
 
 def record_version_5(trial: Trial) -> None:
@@ -128,11 +139,41 @@ def record_version_5(trial: Trial) -> None:
     shutil.rmtree(trial.out / "packed")
     (trial.out / "hello").unlink()
 
-    # This copier ignores a refused write, so the hunt has a failure to reduce.
-    hunt = ["hunt", "one-broker.toml", "--simulated", "--runs", "2", "--tries", "1"]
-    trial.record_shards("hunt-", *hunt, *COPIES, "--", *COPIER[:-1], f"{COPIER[-1]}; true")
+    record_hunt(trial, runs=2)
     trial.run("explore", "--swarm", "--seeds", "1", "--no-shrink", "--corpus", "corpus")
     shutil.rmtree(trial.out / "target")
+
+
+def record_version_6(trial: Trial) -> None:
+    """Records a folder and shards with each verdict, and an input with headers, times and bursts."""
+    write(trial.out / "server.properties", "default.replication.factor=3\nmin.insync.replicas=2\nnum.partitons=2\n")
+    trial.record("no-fault", "run", "no-fault.toml", "--config", "server.properties", codes=(0,))
+    trial.record("violation", "run", "acks-1-forbidden.toml", codes=(10,))
+    trial.record("inconclusive", "run", "mark-not-reached.toml", codes=(11,))
+
+    trial.record_shards("", "explore", "no-fault.toml", "acks-1-forbidden.toml", "--runs", "4", "--no-shrink")
+    trial.record_shards("pass-", "explore", "no-fault.toml", "--runs", "2")
+    trial.record_shards("inconclusive-", "explore", "mark-not-reached.toml", "--runs", "2")
+    record_hunt(trial, runs=2)
+
+    feed = ["--copies", "orders:invoices", "--expect", "at-least-once", "--rate", "10/s", "--burst", "2"]
+    feed += ["--input", "records.jsonl", "--input-format", "json"]
+    checks = ["--check", "echo checked", "--", "sh", "asserts.sh"]
+    trial.record("serve", "serve", "--port", "0", *feed, *checks, "python", "billing.py")
+    copier = ["sh", "-c", f"{KCAT} -C -c 4 -t orders | {KCAT} -P -t invoices"]
+    options = ["--instances", "2", "--date", "2026-03-02"]
+    trial.record("simulated", "run", "one-broker.toml", *feed, *options, "--", *copier)
+    shutil.rmtree(trial.out / "target", ignore_errors=True)
+
+
+def record_playground_link(binary: Path, commit: str) -> None:
+    request = json.dumps({"challenge": "two-faults", "seed": "7"})
+    answer = json.loads(subprocess.check_output([binary, "playground-run"], input=request, text=True))
+    run = {key: answer[key] for key in ("scenario", "seed", "challenge", "verdict")}
+
+    module = output("git", "show", f"{commit}:scenarios/playground/page/link.js")
+    link = output("node", "--input-type=module", "--eval", LINK_WRITER, module, json.dumps(run))
+    write(HERE / commit / "playground-link.json", json.dumps({"link": link.strip()} | run, indent=2) + "\n")
 
 
 def freeze_trial(binary: Path, out: Path, version: int) -> None:
@@ -143,23 +184,27 @@ def freeze_trial(binary: Path, out: Path, version: int) -> None:
     for file in sorted((HERE / "scenarios").glob("*.toml")):
         if version >= FIRST_VERSIONS.get(file.stem.split("-")[0], 1):
             write(out / file.name, file.read_text())
-            if version < 5 or file.stem in RUNS_FROM_VERSION_5:
+            if version < 5 or version == 5 and file.stem in RUNS_OF_VERSION_5:
                 trial.record(file.stem, "run", file.name)
 
     if version >= 3:
         shutil.copytree(HERE / "programs", out, dirs_exist_ok=True)
         write(out / "billing.py", (HERE.parent / "scenarios/examples/applications/billing.py").read_text())
+    if version >= 4:
+        write(out / "one-broker.toml", 'name = "one-broker"\ncluster = { brokers = 1, controllers = 0 }\n')
+    if version in (3, 4, 5):
         checks = ["--check", "echo checked", "--", "sh", "asserts.sh"] if version >= 5 else ["--"]
         trial.record("serve", "serve", "--port", "0", *COPIES, *checks, "python", "billing.py")
         trial.record_shards("", "explore", "no-fault.toml", "acks-1-forbidden.toml", "--seeds", "6", "--no-shrink")
-    if version >= 4:
-        write(out / "one-broker.toml", 'name = "one-broker"\ncluster = { brokers = 1, controllers = 0 }\n')
+    if version in (4, 5):
         trial.record("simulated", "run", "one-broker.toml", "--instances", "2", *COPIES, "--", *COPIER)
     if version == 4:
         trial.record("kafka", "run", "leader-change.toml", "--kafka", "4.3.1")
         trial.record("kafka-known-bug", "run", "late-registration", "--kafka", "4.3.1")
-    if version >= 5:
+    if version == 5:
         record_version_5(trial)
+    if version == 6:
+        record_version_6(trial)
     # Pages are large, and no command reads them.
     for page in out.rglob("*.html"):
         page.unlink()
@@ -204,6 +249,8 @@ def main(commit: str, binaries: Path) -> None:
         for path, text in sources(commit, r"schemas/.*\.json").items():
             if text not in known:
                 write(release / path, text)
+    if version == 6:
+        record_playground_link(binaries / "trial", commit)
 
     for name, freeze in [("trial", freeze_trial), ("broker", freeze_broker)]:
         with tempfile.TemporaryDirectory() as out, tarfile.open(release / f"{name}.tar.gz", "w:gz") as archive:

@@ -10,8 +10,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
 
-/// Each release, with the version of its run folders. Of version 1, only the data is kept.
-const RELEASES: [(&str, u8); 5] = [("7e41871", 1), ("154ba51", 2), ("55cbfc5", 3), ("7e3fd76", 4), ("e153dd3", 5)];
+/// Each release with its number, which up to 5 is also the version of its run folders. Of the first, only the data is kept.
+const RELEASES: [(&str, u8); 6] =
+    [("7e41871", 1), ("154ba51", 2), ("55cbfc5", 3), ("7e3fd76", 4), ("e153dd3", 5), ("8a84836", 6)];
 
 /// The root of the repository.
 pub fn root() -> &'static Path {

@@ -132,8 +132,8 @@ def freeze_paths(commit: str) -> None:
     earlier = [file for file in HERE.glob("*/paths/*.rs") if file.parent != out]
     known = {line for file in earlier for line in file.read_text().splitlines()}
     for name, crate in workspace.items():
-        # These have no items.
-        if name in ("broker_allocator", "broker_tests", "checker_tests", "shared_features"):
+        # These have no items, or only help our tests.
+        if name in ("broker_allocator", "broker_tests", "checker_tests", "shared_features", "watchdog"):
             continue
         # Their items are promised only under the paths of `scenarios` and `broker_server`.
         if name.startswith("scenarios_") or name == "broker_node":

@@ -51,7 +51,7 @@ fn released_commands_and_flags_are_kept() {
 #[test]
 fn dev_starts_in_the_directory_of_a_release_and_keeps_its_json_fields() {
     let fields = |ready: serde_json::Value| ready.as_object().unwrap().keys().cloned().collect();
-    for dir in frozen::unpacked("broker", 2..) {
+    for dir in frozen::unpacked_with("broker", 2.., "dev.json") {
         let data = dir.path().join("stopped").display().to_string();
         let done = broker(&["dev", "--brokers", "1", "--port", "0", "--format", "json", "--dir", &data, "--", "true"]);
         assert!(done.status.success(), "{}", said(&done));

@@ -35,3 +35,9 @@ mod release_e153dd3 {
     #[path = "one_guest.rs"]
     mod one_guest;
 }
+
+#[path = "../../../released/8a84836/examples"]
+mod release_8a84836 {
+    #[path = "own_workload.rs"]
+    mod own_workload;
+}

@@ -1,6 +1,6 @@
 //! The runs of simulated commands open. With another command or build a run differs (13), but what was stored must apply.
 
-use crate::frozen::unpacked;
+use crate::frozen::{unpacked, unpacked_with};
 use crate::trial;
 use serde_json::Value;
 
@@ -22,7 +22,7 @@ fn the_options_of_a_simulated_command_are_replayed() {
 
 #[test]
 fn the_feed_the_check_and_the_machine_of_a_command_are_replayed() {
-    for dir in unpacked("trial", 5..) {
+    for dir in unpacked_with("trial", 5.., "runs/checked") {
         let dir = dir.path();
         assert_has(&trial(dir, "replay runs/checked", &[2]).stderr, "--check 'echo checked'");
 
@@ -39,8 +39,16 @@ fn the_feed_the_check_and_the_machine_of_a_command_are_replayed() {
 }
 
 #[test]
+fn the_date_of_a_command_is_replayed() {
+    for dir in unpacked("trial", 6..) {
+        trial(dir.path(), "replay runs/simulated --output printed -- date -u +%F", &[13]);
+        assert_has(&std::fs::read(dir.path().join("printed")).unwrap(), "2026-03-02");
+    }
+}
+
+#[test]
 fn a_system_is_replayed() {
-    for dir in unpacked("trial", 5..) {
+    for dir in unpacked_with("trial", 5.., "runs/system") {
         let words = "replay runs/system --system system.toml";
         assert_has(&trial(dir.path(), "replay runs/system", &[2]).stderr, words);
         assert_has(&trial(dir.path(), words, &[0, 13]).stdout, "The check passed: booked");
@@ -50,7 +58,7 @@ fn a_system_is_replayed() {
 /// The program is not a client, so the recorded run is inconclusive (11).
 #[test]
 fn a_bundle_runs_the_program_that_only_it_has() {
-    for dir in unpacked("trial", 5..) {
+    for dir in unpacked_with("trial", 5.., "bundle.tar") {
         assert!(!dir.path().join("hello").exists());
         trial(dir.path(), "replay --bundle bundle.tar --output printed -- ./hello", &[11, 13]);
         assert_has(&std::fs::read(dir.path().join("printed")).unwrap(), "hello from the bundle");

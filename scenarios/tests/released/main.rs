@@ -9,6 +9,8 @@ mod guests;
 mod paths;
 
 use frozen::{assert_kept, json, unpacked, unpacked_with};
+use scenarios_application::outside::Recording;
+use scenarios_application::outside::guests::CommandOptions;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -203,6 +205,20 @@ fn the_spec_of_a_folder_chooses_its_seed() {
 }
 
 #[test]
+fn a_replay_keeps_the_verdict_and_the_assumptions_of_its_folder() {
+    for dir in unpacked("trial", 6..) {
+        for (name, code) in [("no-fault", 0), ("violation", 10), ("inconclusive", 11)] {
+            let released = json(&dir.path().join(format!("runs/{name}/run.json")));
+            let replayed = trial(dir.path(), &format!("replay runs/{name} --format json"), &[code, 13]);
+            let current: Value = serde_json::from_slice(&replayed.stdout).unwrap();
+
+            assert_eq!(current["verdict"], released["verdict"], "{name}");
+            assert_kept(name, &column(&released["assumptions"], "text"), &column(&current["assumptions"], "text"));
+        }
+    }
+}
+
+#[test]
 fn the_folder_of_a_run_without_a_timeline_is_reported_as_it_was_written() {
     for dir in unpacked("trial", ..3) {
         let runs = dir.path().join("runs");
@@ -277,6 +293,23 @@ fn a_recording_keeps_its_check_and_its_assertions() {
 }
 
 #[test]
+fn a_stored_input_keeps_its_headers_its_times_and_its_bursts() {
+    for dir in unpacked("trial", 6..) {
+        let read = |file: &str| std::fs::read(dir.path().join(file)).unwrap();
+        let recording = Recording::decode(&read("runs/serve/outside.bin")).unwrap();
+        let options = CommandOptions::decode(&read("runs/simulated/guests.bin")).unwrap();
+
+        for feed in [recording.plan.goal.feed.unwrap(), options.goal.feed.unwrap()] {
+            let (first, second) = (&feed.details[0], &feed.details[1]);
+            assert_eq!((feed.records.len(), feed.burst), (4, Some(2)));
+            assert_eq!((first.timestamp, second.partition), (Some(1_772_352_000_000), Some(1)));
+            // The headers are private.
+            assert!(format!("{first:?}").contains("OrderPlaced"), "{first:?}");
+        }
+    }
+}
+
+#[test]
 fn the_folder_of_a_run_on_apache_kafka_keeps_its_version_and_its_log() {
     for dir in unpacked_with("trial", 4.., "runs/kafka") {
         let refused = String::from_utf8(trial(dir.path(), "replay runs/kafka", &[2]).stderr).unwrap();
@@ -300,6 +333,16 @@ fn shards_are_merged_with_the_same_results() {
 }
 
 #[test]
+fn shards_without_a_violation_keep_their_verdict() {
+    for dir in unpacked("trial", 6..) {
+        for (verdict, code) in [("pass", 0), ("inconclusive", 11)] {
+            let merged = trial_json(dir.path(), &format!("merge {verdict}-shards --out merged"), code);
+            assert_values_kept("merged", &json(&dir.path().join(format!("{verdict}-merged.json"))), &merged);
+        }
+    }
+}
+
+#[test]
 fn the_shards_of_a_hunt_keep_their_reduced_failure() {
     for dir in unpacked("trial", 5..) {
         let merged = trial_json(dir.path(), "merge hunt-shards --out merged", 10);
@@ -313,7 +356,7 @@ fn the_shards_of_a_hunt_keep_their_reduced_failure() {
 /// A merge leaves out each file that it cannot read.
 #[test]
 fn a_corpus_keeps_its_scenarios() {
-    for dir in unpacked("trial", 5..) {
+    for dir in unpacked_with("trial", 5.., "corpus") {
         trial(dir.path(), "merge corpus --corpus new", &[0]);
         assert_kept("the corpus", &stems(&dir.path().join("corpus")), &stems(&dir.path().join("new")));
     }

@@ -33,3 +33,7 @@ mod release_e153dd3 {
     paths!("e153dd3": broker_client broker_core broker_env broker_security broker_server broker_types);
     paths!("e153dd3": checker checker_histories reports scenarios sim sim_guest sim_loader);
 }
+
+mod release_8a84836 {
+    paths!("8a84836": broker_client broker_types checker checker_histories reports scenarios sim);
+}

@@ -13,7 +13,7 @@ from confluent_kafka.admin import AdminClient
 from share_groups import start_at_the_beginning, tool, write
 from testbed import BROKER, Process, run, until
 
-RELEASE = "e153dd3"
+RELEASE = "8a84836"
 ROOT = Path(__file__).resolve().parents[4]
 SECONDS = 90
 

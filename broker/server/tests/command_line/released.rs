@@ -47,7 +47,7 @@ async fn assert_whole(client: &Client) {
 #[test]
 fn the_store_and_the_newer_groups_of_a_release_are_whole() {
     let mut has_met_identity = false;
-    for dir in frozen::unpacked("broker", 4..) {
+    for dir in frozen::unpacked_with("broker", 4.., "tiered-stopped") {
         for name in ["tiered-stopped", "tiered-killed"] {
             let data = dir.path().join(name);
             assert!(!data.join("broker-1/orders-0/00000000000000000000.log").exists(), "only the store has it");

@@ -1,0 +1,11 @@
+use checker_histories::{AllowedFinding as _, CheckOutcome as _, CheckResult as _, Conventions as _, Facts as _, Level as _, Model as _, Outcome as _, Proof as _, Subject as _, SubjectKind as _, Symptom as _, Verdict as _, Violation as _, cycles as _, dependency_graph as _, judge as _, judge_with as _, levels as _, linearizability as _, readers as _, verdict as _};
+const _: fn() = || { use checker_histories::CheckResult as T; _ = |T { id: _, outcome: _, opportunities: _, allowed: _, violations: _, violations_in_all: _, allowed_findings: _, not_judged: _, slowest: _, .. }: &T| (); _ = T::new; _ = T::KEPT; _ = T::opportunity; _ = T::not_judge; _ = T::allow; _ = T::violate_and_keep; _ = T::allowed_in_all; };
+const _: fn() = || { use checker_histories::Facts as T; _ = |T { nodes: _, partitions: _, groups: _, transactional_ids: _, errors: _, api: _, latest_ns: _, subject_kind: _, symptom: _, documented_by: _, grouped_as: _, code_location: _, quoted: _, overdue_ns: _, .. }: &T| (); };
+const _: fn() = || { if let &checker_histories::Facts { nodes: ref it, .. } = any() { let _: std::collections::BTreeSet<_> = *it; } };
+const _: fn() = || { if let &checker_histories::Facts { groups: ref it, .. } = any() { let _: std::collections::BTreeSet<_> = *it; } };
+const _: fn() = || { if let &checker_histories::Facts { transactional_ids: ref it, .. } = any() { let _: std::collections::BTreeSet<_> = *it; } };
+const _: fn() = || { if let &checker_histories::Facts { errors: ref it, .. } = any() { let _: std::collections::BTreeSet<_> = *it; } };
+const _: fn() = || { use checker_histories::Proof as T; _ = |T { subject: _, by: _, evidence: _, facts: _, .. }: &T| (); };
+const _: fn() = || { use checker_histories::SubjectKind as T; use T::{Group as _, Transaction as _, TransactionalId as _}; _ = T::noun; };
+const _: fn() = || { use checker_histories::Symptom as T; use T::{StaleQuorumLeader as _, ContradictoryMove as _, TornOffset as _, SkippedFirstRecords as _}; };
+const _: fn() = || { use checker_histories::Violation as T; _ = |T { check: _, guarantee: _, subject: _, by: _, evidence: _, at_ns: _, facts: _, .. }: &T| (); };
