@@ -1,7 +1,7 @@
 //! What an application gets as its input, and what is expected of it.
 
-use super::feed::{Feed, Guarantee};
 use super::results::Reference;
+use super::{Feed, Guarantee};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 

@@ -1,6 +1,7 @@
 //! Writes the input of `--feed` and `--copies`.
 
-use super::{Feed, MAX_TIME_LIMIT, Outside};
+use super::{Feed, encoded_header_bytes};
+use crate::outside::{MAX_TIME_LIMIT, Outside};
 use broker_client::{Admin, Client, Producer, ProducerConfig, Record, TransactionalConfig, TransactionalProducer};
 use broker_types::ErrorCode;
 use broker_wire::record_batch::RecordHeader;
@@ -21,7 +22,7 @@ const IN_FLIGHT_BYTES: usize = 1 << 20;
 ///
 /// # Errors
 /// Why the cluster did not take the input.
-pub(super) async fn fill<'a>(setup: &'a Setup, outside: &'a Outside) -> Result<LocalBoxFuture<'a, ()>, String> {
+pub(crate) async fn fill<'a>(setup: &'a Setup, outside: &'a Outside) -> Result<LocalBoxFuture<'a, ()>, String> {
     // From now on, acknowledged records count for predicates.
     setup.scene.recorder.wire(|wire| wire.take_news());
     let goal = &outside.plan.goal;
@@ -93,8 +94,12 @@ async fn write(setup: &Setup, outside: &Outside, feed: &Feed, producer: Producer
             world.sleep_until(start + arrival).await;
         }
         let record = record(setup, feed, index, partition);
-        let of_headers = record.headers.iter().flat_map(|header| [&header.key].into_iter().chain(&header.value));
-        bytes += record.key.iter().chain(&record.value).chain(of_headers).map(Bytes::len).sum::<usize>() + 100;
+        bytes += record.key.iter().chain(&record.value).map(Bytes::len).sum::<usize>() + 100;
+        bytes += record
+            .headers
+            .iter()
+            .map(|header| encoded_header_bytes(&header.key, header.value.as_deref()))
+            .sum::<usize>();
         deliveries.push((index, producer.send(record)));
         outside.activity().unfed = feed.records.len() - index - 1;
 

@@ -1,4 +1,13 @@
-//! The records that `--copies` puts into its first topic.
+//! The input of an application: the records of `--feed` and `--copies`, the files that contain them, and their writer.
+
+mod date;
+mod feed;
+pub(super) mod filling;
+mod json;
+
+pub use date::Date;
+pub use feed::{Details, Feed, Guarantee};
+pub use json::{is_of_kcat, read_json_records};
 
 use bytes::Bytes;
 
@@ -6,7 +15,14 @@ use bytes::Bytes;
 pub const MAX_RECORDS: usize = 1_000_000;
 
 /// The most bytes of one record. A broker's default limit for a batch is a little higher.
-pub(super) const MAX_LINE_BYTES: usize = 1_000_000;
+const MAX_LINE_BYTES: usize = 1_000_000;
+
+/// The size of a header in a record batch. Its name and its value each follow their length, so even an empty header takes two bytes.
+fn encoded_header_bytes(name: &[u8], value: Option<&[u8]>) -> usize {
+    // A length is a zigzag varint, which stores seven bits in each byte.
+    let with_length = |bytes: &[u8]| (2 * bytes.len()).max(1).ilog2() as usize / 7 + 1 + bytes.len();
+    with_length(name) + with_length(value.unwrap_or_default())
+}
 
 /// Keys `key-1`, `key-2`, ... with values in JSON.
 pub fn generated_records(count: usize) -> Vec<(Bytes, Bytes)> {
@@ -48,7 +64,7 @@ pub fn read_records(file: &Bytes) -> Result<Vec<(Bytes, Bytes)>, String> {
 }
 
 /// The lines that are not empty, with their numbers. There is at least one.
-pub(super) fn lines(file: &[u8]) -> Result<Vec<(usize, &[u8])>, String> {
+fn lines(file: &[u8]) -> Result<Vec<(usize, &[u8])>, String> {
     if file.starts_with(&[0xff, 0xfe]) || file.starts_with(&[0xfe, 0xff]) || file.contains(&0) {
         return Err(
             "it is UTF-16 or binary; save it as UTF-8, and give bytes as `value_base64` with --input-format json"

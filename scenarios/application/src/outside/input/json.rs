@@ -5,7 +5,7 @@
 
 use super::date::parse_time;
 use super::feed::Details;
-use super::input::{MAX_LINE_BYTES, lines};
+use super::{MAX_LINE_BYTES, encoded_header_bytes, lines};
 use base64::engine::general_purpose::{GeneralPurpose, PAD};
 use base64::engine::{DecodePaddingMode, Engine};
 use bytes::Bytes;
@@ -16,6 +16,11 @@ const FIELDS: &str = "key, key_base64, value, value_base64, headers, topic, part
 const BASE64: GeneralPurpose =
     GeneralPurpose::new(&base64::alphabet::STANDARD, PAD.with_decode_padding_mode(DecodePaddingMode::Indifferent));
 
+/// The most headers of all records in a file. A header takes far more memory than its text.
+const MAX_HEADERS: usize = 4_000_000;
+/// The fields of an object that are read. An object with more is refused anyway, because some of these must be unknown or repeated.
+const MAX_FIELDS: usize = 64;
+
 type Record = ((Bytes, Bytes), Details);
 type Header = (Bytes, Option<Bytes>);
 
@@ -24,8 +29,17 @@ type Header = (Bytes, Option<Bytes>);
 /// # Errors
 /// What is wrong, and in which line.
 pub fn read_json_records(file: &[u8]) -> Result<Vec<Record>, String> {
-    let read = |(number, line)| record(number, line).map_err(|why| format!("line {number}: {why}"));
-    lines(file)?.into_iter().map(read).collect()
+    let mut records = Vec::new();
+    let mut header_count = 0;
+    for (number, line) in lines(file)? {
+        let (key_and_value, details) = record(number, line).map_err(|why| format!("line {number}: {why}"))?;
+        header_count += details.headers.len();
+        if header_count > MAX_HEADERS {
+            return Err(format!("line {number}: the records up to this line have more than {MAX_HEADERS} headers"));
+        }
+        records.push((key_and_value, details));
+    }
+    Ok(records)
 }
 
 /// Whether this looks like a line of `kcat -J`.
@@ -35,16 +49,15 @@ pub fn is_of_kcat(line: &[u8]) -> bool {
 }
 
 /// The items of a valid array, or the names and values of a valid object in turn.
-fn items(json: &[u8]) -> Vec<&[u8]> {
+fn items(json: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut rest = &json[1..json.len() - 1];
-    let mut items = Vec::new();
-    loop {
+    std::iter::from_fn(move || {
         let mut values = serde_json::Deserializer::from_slice(rest).into_iter::<IgnoredAny>();
-        let Some(Ok(_)) = values.next() else { return items };
+        values.next()?.ok()?;
         let (item, after) = rest.split_at(values.byte_offset());
-        items.push(item.trim_ascii());
         rest = after.trim_ascii().get(1..).unwrap_or_default();
-    }
+        Some(item.trim_ascii())
+    })
 }
 
 /// A string stands for its content, `null` for nothing, and any other JSON for itself.
@@ -69,7 +82,7 @@ impl<'a> Object<'a> {
             false => format!("its JSON is invalid at column {}", error.column()),
         })?;
 
-        let items = items(json.trim_ascii());
+        let items: Vec<_> = items(json.trim_ascii()).take(2 * MAX_FIELDS).collect();
         Ok(Object(items.chunks_exact(2).map(|pair| (content(pair[0]).unwrap_or_default(), pair[1])).collect()))
     }
 
@@ -125,11 +138,13 @@ fn record(number: usize, line: &[u8]) -> Result<Record, String> {
     let has_value = is_of_kcat || object.has("value") || object.has("value_base64");
     let key = object.bytes("key")?;
     let value = object.bytes(if is_of_kcat { "payload" } else { "value" })?;
+    let size = key.iter().chain(&value).map(Bytes::len).sum();
+    let room = MAX_LINE_BYTES.checked_sub(size).ok_or_else(too_large)?;
     let details = Details {
         topic: object.given("topic").map(topic).transpose()?,
         partition: object.given("partition").map(partition).transpose()?,
         timestamp: object.given("ts").or_else(|| object.given("timestamp")).map(timestamp).transpose()?.flatten(),
-        headers: object.given("headers").map(headers).transpose()?.unwrap_or_default(),
+        headers: object.given("headers").map(|json| headers(json, room)).transpose()?.unwrap_or_default(),
         line: number,
         has_no_key: key.is_none(),
         is_tombstone: value.is_none(),
@@ -138,12 +153,11 @@ fn record(number: usize, line: &[u8]) -> Result<Record, String> {
     if !has_value {
         return Err("it has no `value`; give a tombstone the value null".to_owned());
     }
-
-    let of_headers = details.headers.iter().flat_map(|(name, value)| [name].into_iter().chain(value));
-    if key.iter().chain(&value).chain(of_headers).map(Bytes::len).sum::<usize>() > MAX_LINE_BYTES {
-        return Err(format!("its record has more than {MAX_LINE_BYTES} bytes"));
-    }
     Ok(((key.unwrap_or_default(), value.unwrap_or_default()), details))
+}
+
+fn too_large() -> String {
+    format!("its record has more than {MAX_LINE_BYTES} bytes")
 }
 
 fn topic(json: &[u8]) -> Result<String, &'static str> {
@@ -175,26 +189,32 @@ fn timestamp(json: &[u8]) -> Result<Option<i64>, &'static str> {
 }
 
 /// An object, a list of objects with a key and a value, or kcat's list of names and values in turn.
-fn headers(json: &[u8]) -> Result<Vec<Header>, String> {
+///
+/// Stops at the first header that does not fit into `room`, the bytes that the key and the value leave of a record.
+fn headers(json: &[u8], mut room: usize) -> Result<Vec<Header>, String> {
     const SHAPE: &str = r#"expected `headers` such as {"a": "1"} or [{"key": "a", "value_base64": "AQ=="}]"#;
     let [b'{' | b'[', ..] = json else { return Err(SHAPE.to_owned()) };
-    let items = items(json);
+    let mut items = items(json).peekable();
+    let has_objects = items.peek().is_some_and(|item| item.starts_with(b"{"));
 
-    if items.iter().all(|item| item.starts_with(b"{")) {
-        let read = |item| {
-            let mut object = Object::read(item)?;
-            let name = object.bytes("key")?;
-            let value = object.bytes("value")?;
-            object.refuse_rest("key, value or value_base64 in a header")?;
-            Ok((name.ok_or(SHAPE)?, value))
+    let mut headers = Vec::new();
+    while let Some(item) = items.next() {
+        let (name, value) = match item {
+            [b'{', ..] if has_objects => {
+                let mut object = Object::read(item)?;
+                let name = object.bytes("key")?;
+                let value = object.bytes("value")?;
+                object.refuse_rest("key, value or value_base64 in a header")?;
+                (name.ok_or(SHAPE)?, value)
+            }
+            [b'"', ..] if !has_objects => (content(item).unwrap_or_default(), content(items.next().ok_or(SHAPE)?)),
+            _ => return Err(SHAPE.to_owned()),
         };
-        return items.into_iter().map(read).collect();
+        let size = encoded_header_bytes(&name, value.as_deref());
+        room = room.checked_sub(size).ok_or_else(|| too_large() + " with its headers")?;
+        headers.push((name, value));
     }
-    let read = |pair: &[&[u8]]| match pair {
-        [name @ [b'"', ..], value] => Ok((content(name).unwrap_or_default(), content(value))),
-        _ => Err(SHAPE.to_owned()),
-    };
-    items.chunks(2).map(read).collect()
+    Ok(headers)
 }
 
 #[cfg(test)]
@@ -236,6 +256,22 @@ mod tests {
         for (line, expected) in cases {
             assert_eq!([normalized(line), normalized(expected.as_bytes())], [expected; 2]);
         }
+    }
+
+    #[test]
+    fn headers_count_with_their_encoded_size_and_none_is_read_after_the_limit() {
+        let read = |room: usize, headers: &str| {
+            let line = format!(r#"{{"value":"{}","headers":{headers}}}"#, "v".repeat(MAX_LINE_BYTES - room));
+            read_json_records(line.as_bytes()).map(|records| records[0].1.headers.len())
+        };
+        let refusal = Err("line 1: its record has more than 1000000 bytes with its headers".to_owned());
+
+        for two_empty in [r#"["",null,"",""]"#, r#"{"":null,"":""}"#, r#"[{"key":""},{"key":""}]"#] {
+            assert_eq!(read(4, two_empty), Ok(2));
+            assert_eq!(read(3, two_empty), refusal);
+        }
+        assert_eq!(read(3, r#"["",null,"",null,"a name without a value"]"#), refusal);
+        assert_eq!([63, 64].map(|length| encoded_header_bytes(b"a", Some(&vec![0; length]))), [66, 68]);
     }
 
     #[test]

@@ -51,9 +51,9 @@ pub struct Details {
     pub timestamp: Option<i64>,
     /// In its file, from 1.
     pub line: usize,
-    pub(super) has_no_key: bool,
-    pub(super) is_tombstone: bool,
-    pub(super) headers: Vec<(Bytes, Option<Bytes>)>,
+    pub(crate) has_no_key: bool,
+    pub(crate) is_tombstone: bool,
+    pub(crate) headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
 impl Feed {
@@ -61,7 +61,7 @@ impl Feed {
     pub const ABORTED: &[u8] = b"aborted-by-trial";
 
     /// The partition of each record. New keys take them in turn, so a key has the same one in topics of equal size.
-    pub(super) fn places(&self, view: &View) -> Vec<i32> {
+    pub(crate) fn places(&self, view: &View) -> Vec<i32> {
         let counts: LeanMap<&str, usize> =
             self.topics().into_keys().map(|name| (name, view.partition_count(name))).collect();
         let mut turns = LeanMap::new();
@@ -76,7 +76,7 @@ impl Feed {
     }
 
     /// Each topic of the input, with the number of partitions that its records need.
-    pub(super) fn topics(&self) -> LeanMap<&str, u32> {
+    pub(crate) fn topics(&self) -> LeanMap<&str, u32> {
         let mut topics = LeanMap::from([(self.input.as_str(), 1)]);
         for (index, details) in self.details.iter().enumerate() {
             let count = topics.entry(self.topic(index)).or_default();
@@ -90,22 +90,22 @@ impl Feed {
         self.details.get(index).and_then(|details| details.topic.as_ref()).unwrap_or(&self.input)
     }
 
-    pub(super) fn key(&self, index: usize) -> Option<&Bytes> {
+    pub(crate) fn key(&self, index: usize) -> Option<&Bytes> {
         self.details.get(index).is_none_or(|details| !details.has_no_key).then(|| &self.records[index].0)
     }
 
     /// When a record arrives, counted from the first one. `None` if it is there before the start.
-    pub(super) fn arrival(&self, index: usize) -> Option<Duration> {
+    pub(crate) fn arrival(&self, index: usize) -> Option<Duration> {
         let index = index as u32;
         let burst = self.burst.unwrap_or(1).max(1);
         Some(self.interval? * (index - index % burst))
     }
 
-    pub(super) fn newest_timestamp(&self) -> Option<i64> {
+    pub(crate) fn newest_timestamp(&self) -> Option<i64> {
         self.details.iter().filter_map(|details| details.timestamp).max()
     }
 
-    pub(super) fn first_offset(&self) -> Offset {
+    pub(crate) fn first_offset(&self) -> Offset {
         Offset(if self.has_aborted { 2 } else { 0 })
     }
 
@@ -117,7 +117,7 @@ impl Feed {
     }
 
     /// All outputs as the subject of a sentence: `out (with dead)`.
-    pub(super) fn output(&self) -> String {
+    pub(crate) fn output(&self) -> String {
         match &self.outputs[..] {
             [first, others @ ..] if !others.is_empty() => format!("{first} (with {})", reports::text::list(others)),
             all => all.concat(),

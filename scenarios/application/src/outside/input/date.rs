@@ -23,7 +23,7 @@ pub struct Date {
 }
 
 /// Milliseconds since 1970, from a time of RFC 3339. Without a zone it is UTC, and without a time of day it is noon.
-pub(super) fn parse_time(text: &str) -> Option<i64> {
+pub(crate) fn parse_time(text: &str) -> Option<i64> {
     // `date +%z` and Java's older formats leave the colon out of a zone.
     let text = match text.as_bytes() {
         [.., b'+' | b'-', a, b, c, d] if [a, b, c, d].iter().all(|byte| byte.is_ascii_digit()) => {
@@ -39,7 +39,7 @@ pub(super) fn parse_time(text: &str) -> Option<i64> {
 
 impl Date {
     /// That of options up to version 2, which store none.
-    pub(super) const OF_OLDER_RUNS: Date = Date { millis: NEW_YEAR + 10_000, has_setup_a_day_before: true };
+    pub(crate) const OF_OLDER_RUNS: Date = Date { millis: NEW_YEAR + 10_000, has_setup_a_day_before: true };
 
     /// The date without `--date`. A sample of a real topic brings its own, or its records would seem to be from the future.
     pub fn default_for(feed: Option<&Feed>) -> Self {
@@ -51,12 +51,12 @@ impl Date {
         Date { millis: millis.max(millis - millis % DAY_MS + MARGIN_MS), has_setup_a_day_before: false }
     }
 
-    pub(super) fn is_valid(self) -> bool {
+    pub(crate) fn is_valid(self) -> bool {
         RANGE.contains(&self.millis)
     }
 
     /// When setups begin that can take this long: in time, but not before midnight.
-    pub(super) fn of_setup(self, longest: Duration) -> i64 {
+    pub(crate) fn of_setup(self, longest: Duration) -> i64 {
         let midnight = self.millis - self.millis % DAY_MS;
         if self.has_setup_a_day_before {
             midnight - DAY_MS
