@@ -1,4 +1,6 @@
-//! The errors that Kafka can give a correct client while brokers fail, coordinators move and sessions end.
+//! The errors that Kafka can give a correct client while brokers fail, coordinators move, sessions end and ACLs change.
+//!
+//! An error for a defective record, such as `INVALID_RECORD`, is not among them: a correct application may skip that record.
 
 use broker_types::ErrorCode::{self, *};
 
@@ -16,7 +18,7 @@ const MOVED: &[ErrorCode] = &[NotCoordinator, CoordinatorNotAvailable];
 const LOADING: ErrorCode = CoordinatorLoadInProgress;
 const OF_CLASSIC_MEMBERS: &[ErrorCode] = &[RebalanceInProgress, IllegalGeneration, UnknownMemberId];
 const OF_NEWER_MEMBERS: &[ErrorCode] = &[LOADING, FencedMemberEpoch];
-const OF_TRANSACTIONS: &[ErrorCode] = &[LOADING, ConcurrentTransactions, InvalidProducerEpoch];
+const OF_TRANSACTIONS: &[ErrorCode] = &[LOADING, ConcurrentTransactions, InvalidProducerEpoch, ProducerFenced];
 const OF_READS: &[ErrorCode] = &[NotLeaderOrFollower, UnknownTopicOrPartition, KafkaStorageError];
 const OF_SHARES: &[ErrorCode] = &[ShareSessionNotFound, InvalidShareSessionEpoch];
 
@@ -27,7 +29,7 @@ const fn row(api: &'static str, without_effect: &'static [ErrorCode], in_doubt: 
 pub const API_ERRORS: &[ApiErrors] = &[
     row(
         "Produce",
-        &[NotEnoughReplicas, UnknownTopicOrPartition, KafkaStorageError, InvalidRecord],
+        &[NotEnoughReplicas, UnknownTopicOrPartition, KafkaStorageError, TopicAuthorizationFailed],
         &[RequestTimedOut, NotLeaderOrFollower, NotEnoughReplicasAfterAppend],
     ),
     row("Fetch", OF_READS, &[]),

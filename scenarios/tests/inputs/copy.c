@@ -1,4 +1,5 @@
-// Copies the batches of in-0 to out-0 on the only broker, and exits. With an argument, it ignores errors of its writes.
+// Copies the batches of in-0 to out-0 on the only broker, and exits. With an argument, it ignores errors of its writes;
+// with `skips-invalid`, only INVALID_RECORD.
 #include <arpa/inet.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -62,6 +63,6 @@ int main(int count, char **words) {
         call(produced);
         int error = get(produced + 25, 2);
         printf("<%d records from %d: error %d>\n", (int)records, (int)offset, error), fflush(stdout);
-        if (!error || count > 1) offset += records;
+        if (!error || (count > 1 && (error == 87 || strcmp(words[1], "skips-invalid")))) offset += records;
     }
 }

@@ -140,6 +140,7 @@ impl Activity {
         profile.zero = Duration::from_nanos(zero.0);
         profile.timeouts = habits.timeouts.values().copied().collect();
         profile.has_librdkafka = habits.has_librdkafka;
+        profile.impossible_errors = habits.impossible_errors.iter().copied().collect();
         profile.commit_interval = habits.commit_interval();
         profile.has_ended_itself = self.ending == Some(Ending::Exited(Exit::Code(0)));
     }

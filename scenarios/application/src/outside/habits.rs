@@ -3,7 +3,7 @@
 use broker_types::ErrorCode;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_wire::record_batch::split_fetched_batches;
-use broker_wire::{ApiKey, Request};
+use broker_wire::{ApiKey, Request, RequestHeader};
 use checker::SimTime;
 use reports::text::{list, moment};
 use reports::{Assumption, AssumptionKind};
@@ -60,10 +60,32 @@ pub(super) struct Habits {
     pub(super) has_librdkafka: bool,
     /// The error of the latest OffsetFetch.
     pub(super) refused_offsets: Option<ErrorCode>,
+    pub(super) impossible_errors: LeanSet<(ApiKey, ErrorCode)>,
+}
+
+/// The errors of its API that Kafka never returns for this request.
+fn impossible_errors(request: &Request, version: i16) -> &'static [ErrorCode] {
+    match request {
+        // The leader checks the size of the ISR only for acks=all.
+        Request::Produce(body) if body.acks == 1 => {
+            &[ErrorCode::NotEnoughReplicas, ErrorCode::NotEnoughReplicasAfterAppend]
+        }
+        // Version 2 introduced PRODUCER_FENCED in place of INVALID_PRODUCER_EPOCH (KIP-588).
+        Request::AddPartitionsToTxn(_) | Request::AddOffsetsToTxn(_) | Request::EndTxn(_) => {
+            if version < 2 {
+                &[ErrorCode::ProducerFenced]
+            } else {
+                &[ErrorCode::InvalidProducerEpoch]
+            }
+        }
+        _ => &[],
+    }
 }
 
 impl Habits {
-    pub(super) fn note(&mut self, now: SimTime, api: ApiKey, client: &str, request: &Request) {
+    pub(super) fn note(&mut self, now: SimTime, header: &RequestHeader, client: &str, request: &Request) {
+        let api = header.api_key;
+        self.impossible_errors.extend(impossible_errors(request, header.api_version).iter().map(|error| (api, *error)));
         self.has_librdkafka |= client == "rdkafka";
         self.used.entry(api).or_insert((now, now)).1 = now;
 
@@ -161,5 +183,31 @@ impl Habits {
             Some(other) => format!("Its last request was {latest}; apart from polls and heartbeats, it was {other}."),
             None => format!("Its last request was {latest}."),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use broker_types::{ProducerEpoch, ProducerId};
+    use broker_wire::messages::{EndTxnRequest, ProduceRequest};
+
+    #[test]
+    fn only_acks_all_can_lack_replicas() {
+        let impossible = |acks| impossible_errors(&Request::Produce(ProduceRequest::default().with_acks(acks)), 9);
+        assert_eq!(impossible(1), [ErrorCode::NotEnoughReplicas, ErrorCode::NotEnoughReplicasAfterAppend]);
+        assert_eq!(impossible(-1), []);
+    }
+
+    #[test]
+    fn the_error_of_a_fenced_producer_depends_on_the_version() {
+        let request = Request::EndTxn(EndTxnRequest {
+            transactional_id: "a".into(),
+            producer_id: ProducerId(1),
+            producer_epoch: ProducerEpoch(0),
+            commit: true,
+        });
+        assert_eq!(impossible_errors(&request, 1), [ErrorCode::ProducerFenced]);
+        assert_eq!(impossible_errors(&request, 2), [ErrorCode::InvalidProducerEpoch]);
     }
 }

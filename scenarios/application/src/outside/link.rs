@@ -181,7 +181,7 @@ impl Link {
         let pending = decoded.as_ref().and_then(|(header, request)| {
             let client = around.outside.activity().count(header.client_id.as_deref(), header.api_key);
             if !around.outside.activity().is_checking {
-                around.outside.activity().habits.note(around.scene.now(), header.api_key, &client, request);
+                around.outside.activity().habits.note(around.scene.now(), header, &client, request);
             }
             if let Request::Metadata(body) = request {
                 body.topics

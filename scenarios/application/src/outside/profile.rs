@@ -1,5 +1,6 @@
 //! When an application had unfinished work. A hunt aims its faults at those times.
 
+use broker_types::ErrorCode;
 use broker_wire::ApiKey;
 use reports::FaultLine;
 use std::collections::BTreeMap;
@@ -29,6 +30,8 @@ pub struct Profile {
     pub has_librdkafka: bool,
     /// Those that have got a first position in the input.
     pub groups_without_commits: Vec<String>,
+    /// Errors that Kafka never returns for some of its requests, because of their version or their `acks`.
+    pub impossible_errors: Vec<(ApiKey, ErrorCode)>,
     is_busy: bool,
 }
 

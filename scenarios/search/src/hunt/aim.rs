@@ -3,6 +3,7 @@
 use super::lengths::{BROKER_SESSION, LONGEST_TIMEOUT, SHORT};
 use super::services::System;
 use crate::swarm::Dice;
+use broker_types::ErrorCode;
 use broker_wire::ApiKey::{self, *};
 use scenarios_application::outside::Profile;
 use scenarios_file::{ClientKind, Scenario, Step};
@@ -29,6 +30,11 @@ pub(super) struct Subject {
 impl Subject {
     pub(super) fn uses(&self, api: ApiKey) -> bool {
         self.profile.requests.contains_key(&api)
+    }
+
+    /// Whether Kafka can return this error of the API for each of the application's requests.
+    pub(super) fn can_get(&self, api: ApiKey, error: ErrorCode) -> bool {
+        !self.profile.impossible_errors.contains(&(api, error))
     }
 
     /// No application with librdkafka could pass otherwise: docs/findings/librdkafka-never-fetches.md.

@@ -3,6 +3,7 @@
 use super::aim::Moment::{Request, Response};
 use super::aim::{COMMITS, Draw, WORK, WRITES};
 use super::lengths::{BEYOND_DELIVERY, BEYOND_SESSION, DOWN, GRACE, LONG_OUTAGE, WITHIN_TRANSACTION};
+use broker_types::ErrorCode::{NotEnoughReplicas, NotLeaderOrFollower};
 use broker_wire::ApiKey::{self, *};
 use scenarios_file::API_ERRORS;
 
@@ -88,6 +89,7 @@ impl Draw<'_> {
             // A producer without a transactional id has no coordinator that could move.
             let in_doubt = if *api == InitProducerId && !self.subject.uses(EndTxn) { &[] } else { row.in_doubt };
             let errors = in_doubt.iter().chain(if is_late { &[] } else { row.without_effect });
+            let errors = errors.filter(|error| self.subject.can_get(*api, **error));
             pairs.extend(errors.filter(|error| error.is_retriable() != is_fatal).map(|error| (*api, error.name())));
         }
 
@@ -113,7 +115,9 @@ impl Draw<'_> {
 
     /// The producer's retries fail until it gives up.
     fn outlast_delivery(&mut self) -> Option<String> {
-        let refusal = "api = 'Produce', error = 'NOT_ENOUGH_REPLICAS', times = 1000000";
+        let error =
+            if self.subject.can_get(Produce, NotEnoughReplicas) { NotEnoughReplicas } else { NotLeaderOrFollower };
+        let refusal = format!("api = 'Produce', error = '{}', times = 1000000", error.name());
         let (api, nth) = self.request(&WRITES)?;
         Some(Request(api, nth).step(&format!("refuse-requests = {{ {refusal}, for = '{BEYOND_DELIVERY}' }}")))
     }

@@ -152,6 +152,7 @@ fn is_definite(error: ErrorCode) -> bool {
             | InvalidRequiredAcks
             | InvalidTimestamp
             | InvalidRecord
+            | TopicAuthorizationFailed
     )
 }
 

@@ -108,3 +108,27 @@ fn only_a_transactional_producer_loses_the_coordinator_of_its_id() {
         [Produce, EndTxn].map(|api| runs(&subject(&[ApiKey::InitProducerId, api], "")).concat().iter().any(is_moved));
     assert_eq!(drawn, [false, true]);
 }
+
+#[test]
+fn a_hunt_returns_only_errors_that_kafka_can_return_for_those_requests() {
+    use broker_types::ErrorCode::{
+        InvalidProducerEpoch, InvalidRecord, NotEnoughReplicas, NotLeaderOrFollower, ProducerFenced,
+        TopicAuthorizationFailed,
+    };
+    let drawn = |subject: &Subject| -> LeanSet<_> {
+        let refusal = |step: Step| match step.action {
+            Action::RefuseRequests(fault) => Some((fault.error, fault.lasts.is_some())),
+            _ => None,
+        };
+        (0..150).flat_map(|seed| steps(seed, seed % 50, subject)).filter_map(refusal).collect()
+    };
+    let mut subject = subject(&[Produce, EndTxn], "");
+    subject.profile.impossible_errors = vec![(Produce, NotEnoughReplicas), (EndTxn, InvalidProducerEpoch)];
+
+    let errors = drawn(&subject);
+    assert!(errors.iter().all(|(error, _)| ![NotEnoughReplicas, InvalidProducerEpoch, InvalidRecord].contains(error)));
+    // The application is still fenced, still gets an error that no client retries, and still has a long outage.
+    for expected in [(ProducerFenced, false), (TopicAuthorizationFailed, false), (NotLeaderOrFollower, true)] {
+        assert!(errors.contains(&expected), "{expected:?} is not in {errors:?}");
+    }
+}
