@@ -4,6 +4,7 @@ mod account;
 mod apache;
 mod assumptions;
 mod clients;
+mod copies;
 mod corpus;
 mod crash_points;
 mod cures;

@@ -68,6 +68,7 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, o
     }
     let start = world.now();
     outside.activity().has_workloads = scene.shared.mailbox(|mailbox| !mailbox.scenario.workloads.is_empty());
+    outside.activity().changes_values = outside.plan.goal.changes_values;
     let (commands, goal) = (Commands::new(outside.members(), &outside.plan, start), &outside.plan.goal);
     let progress = (goal.feed.is_some() || outside.is_system()).then(|| {
         outside.activity().first_offsets = scene.shared.view(|view| FirstOffsets::new(goal, view, commands.count()));

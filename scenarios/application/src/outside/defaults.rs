@@ -5,6 +5,8 @@ use scenarios_file::{Bytes, Omitted, Scenario, Topic};
 
 /// Of each topic of `--copies` that nothing else defines.
 const COPIED_PARTITIONS: u32 = 3;
+/// Kafka's default of `retention.ms`.
+pub(super) const RETENTION_MS: u64 = 604_800_000;
 
 /// Adds the topics of `--topic`, `--feed` and `--copies`, a question, and the defaults for outside clients. A second call changes nothing.
 pub fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], goal: &Goal, max_bytes: u64) {
@@ -44,4 +46,23 @@ pub fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], goal: &Go
         scenario.cluster.given.skips_rebalance_delay = true;
     }
     scenario.disk.capacity.get_or_insert(Bytes(max_bytes.max(64 << 20)));
+}
+
+/// Adds the age of the input to the retention of all topics, for an application that starts at `start_ms`. Call it after
+/// [`add_defaults`]. A second call changes nothing.
+///
+/// An application may give its output the timestamps of its input, as Kafka Streams does. Retention stays limited, so it still deletes
+/// output with a wrong timestamp, such as one in seconds.
+pub fn extend_retention(scenario: &mut Scenario, goal: &Goal, start_ms: i64) {
+    let Some(oldest) = goal.feed.as_ref().and_then(Feed::oldest_timestamp) else { return };
+    if oldest >= start_ms {
+        return;
+    }
+
+    let retention = (RETENTION_MS + start_ms.abs_diff(oldest)).to_string();
+    for topic in &mut scenario.topics {
+        topic.config.entry("retention.ms".to_owned()).or_insert(retention.as_str().into());
+    }
+    // For the topics that the application creates.
+    scenario.cluster.config.entry("log.retention.ms".to_owned()).or_insert(retention.as_str().into());
 }

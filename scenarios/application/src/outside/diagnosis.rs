@@ -7,6 +7,19 @@ use super::{Activity, Ending, Judged, Outside, Seen, Stop};
 use checker::{OpKind, Outcome};
 use reports::text::{counted, moment};
 
+/// Whether a log now starts after a record that the application has written to it.
+fn has_deleted_output(seen: &Seen<'_>) -> bool {
+    seen.history.ops.iter().any(|op| {
+        let OpKind::Send(send) = &op.kind else { return false };
+        let is_deleted =
+            send.offset.zip(seen.ctx.log_starts.get(&send.partition)).is_some_and(|(offset, start)| offset < *start);
+        // Kafka Streams deletes the records of these topics itself.
+        let is_purged =
+            || seen.ctx.topics.get(&send.partition.topic).is_some_and(|name| name.ends_with("-repartition"));
+        is_deleted && !is_purged() && seen.payload(send.value).is_some_and(|payload| payload.instance.is_some())
+    })
+}
+
 impl Outside {
     /// What its last start has shown about an application that stood still. `None` if only a loss is left, or nothing.
     pub(super) fn hang(&self, activity: &Activity, start: &LastStart, short: Option<&Shortfall>) -> Option<String> {
@@ -55,6 +68,9 @@ impl Outside {
         let was_stopped = matches!(activity.ending, Some(Ending::Stopped(Stop::TimeLimit | Stop::CaughtUp)));
         let is_behind = was_stopped && (failed.contains(&"command") || is_open && !activity.backlog.is_committed());
         let mut lines = Vec::from_iter(risks);
+        if is_open && has_deleted_output(seen) {
+            lines.push("Records of the application were deleted before the end; if retention deleted them, check their timestamps and retention.ms.".to_owned());
+        }
         if is_behind && let Some(standstill) = &activity.standstill {
             lines.extend_from_slice(&standstill.lines);
         }

@@ -21,6 +21,8 @@ pub struct Goal {
     pub late_start: Duration,
     /// `--never-commits`
     pub groups_without_commits: Vec<String>,
+    /// `--changes-values`: the copies of a key are counted, even if each has the value of a record.
+    pub changes_values: bool,
 }
 
 impl Goal {

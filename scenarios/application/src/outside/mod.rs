@@ -51,7 +51,7 @@ pub(crate) use activity::{Activity, Ending};
 pub(crate) use assertions::{ASSERTIONS, MAX_ASSERTION_BYTES};
 pub(crate) use check::{CHECK_TIME, MAX_CHECK_OUTPUT};
 pub use command::AFTER_FAILURE;
-pub use defaults::add_defaults;
+pub use defaults::{add_defaults, extend_retention};
 pub use finished::{Conversations, Finished};
 pub use goal::{Goal, MAX_TIME_LIMIT};
 use input::filling;

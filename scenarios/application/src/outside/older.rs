@@ -1,4 +1,4 @@
-//! The parts of recordings up to version 3, and of options up to version 2, that later versions store differently.
+//! The parts of recordings up to version 4, and of options up to version 3, that later versions store differently.
 
 use super::results::Reference;
 use super::{Feed, Goal, Guarantee};
@@ -75,4 +75,13 @@ pub(super) fn take_goal(content: &[u8], has_only_copies: bool) -> Option<(Goal, 
     } else {
         postcard::take_from_bytes::<PlainGoal>(content).ok().map(|(plain, rest)| (plain.into(), rest))
     }
+}
+
+/// Reads a goal whose records have details, but which lacks `changes_values`. Returns it with the bytes after it.
+pub(super) fn take_detailed_goal(content: &[u8]) -> Option<(Goal, &[u8])> {
+    let ((feed, quiet_time, has_check, reference, late_start, groups_without_commits), rest) =
+        postcard::take_from_bytes(content).ok()?;
+    let goal =
+        Goal { feed, quiet_time, has_check, reference, late_start, groups_without_commits, changes_values: false };
+    Some((goal, rest))
 }

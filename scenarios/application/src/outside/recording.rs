@@ -13,7 +13,7 @@ pub const RECORDING: &str = "outside.bin";
 pub const MAX_SIZE: u64 = 16 << 30;
 
 const MAGIC: &[u8] = b"kafka-trial outside\n";
-const VERSION: u8 = 4;
+const VERSION: u8 = 5;
 
 /// What decides a run with outside clients, besides its scenario, its seed and its inputs.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -54,8 +54,9 @@ impl Recording {
 
     fn of_older(version: u8, content: &[u8]) -> Option<Self> {
         let ((ports, wall_ms, has_command, restarts, max_bytes), rest) = postcard::take_from_bytes(content).ok()?;
-        let (goal, inputs, last_tick) = if version == 3 {
-            let (goal, rest) = older::take_goal(rest, false)?;
+        let (goal, inputs, last_tick) = if version >= 3 {
+            let (goal, rest) =
+                if version == 3 { older::take_goal(rest, false)? } else { older::take_detailed_goal(rest)? };
             postcard::from_bytes(rest).ok().map(|(inputs, last_tick)| (goal, inputs, last_tick))?
         } else {
             let ((copies, inputs, last_tick), rest) = postcard::take_from_bytes(rest).ok()?;

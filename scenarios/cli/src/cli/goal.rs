@@ -24,6 +24,10 @@ pub(crate) struct FeedArgs {
     /// This group has a position only at the first start, and then uses its auto.offset.reset. `hunt` finds such groups itself.
     #[arg(long, value_name = "GROUP")]
     pub(crate) never_commits: Vec<String>,
+    /// The application computes the values of its copies, so only count the copies of each key. Default: values are compared if
+    /// each copy has the value of a record with its key.
+    #[arg(long, requires = "copies")]
+    pub(crate) changes_values: bool,
 }
 
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]

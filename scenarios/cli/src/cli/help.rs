@@ -14,7 +14,7 @@ const HEADINGS: [(&str, &str); 6] = [
     ("Apache Kafka", KAFKA),
     ("Your application", "-- simulated system check topic copies expect feed rate input records null-marker"),
     ("Your application", "instances restarts quiet-time time-limit no-kills tls user"),
-    ("Your application", "input-format burst never-commits date no-file-flags"),
+    ("Your application", "input-format burst never-commits changes-values date no-file-flags"),
     ("Look inside", "files signal exec calls output on"),
 ];
 

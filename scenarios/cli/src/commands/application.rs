@@ -7,11 +7,11 @@ use super::signals::signals;
 use super::{USAGE, color};
 use crate::cli::{ApplicationArgs, Common};
 use broker_types::planted::Bug;
-use scenarios_application::outside::{Goal, add_defaults};
+use scenarios_application::outside::{Goal, add_defaults, extend_retention};
 use scenarios_application::serve::Service;
 use scenarios_file::{ClientKind, Expect, Scenario};
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 /// The cluster without a scenario. Its links are as fast as a loopback interface.
 const HEALTHY: &str = r#"
@@ -59,6 +59,7 @@ pub(super) fn prepare(
     replace_workloads(&mut scenario, args.scenario.as_deref().filter(|_| !common.quiet), keeps_workloads);
     let goal = goal(args, check.is_some(), false)?;
     add_defaults(&mut scenario, &args.topic, &goal, args.max_size.0);
+    extend_retention(&mut scenario, &goal, end_of_year_ms());
     check_topics(&scenario, &goal)?;
     if args.settings.broker.kafka.is_some() || args.settings.broker.derive_facts {
         eprintln!("trial: --kafka and --derive-facts do not apply in real time; use `run` or `hunt --simulated`");
@@ -80,6 +81,13 @@ pub(super) fn prepare(
         signal: signals(),
     };
     Ok(Prepared { scenario, bug: selected_bug(args.bug.as_deref())?, service })
+}
+
+/// A time at most a year from now. The present time would give each shard of a hunt a different scenario.
+fn end_of_year_ms() -> i64 {
+    const YEAR_MS: u128 = 365 * 86_400_000;
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(now.as_millis().next_multiple_of(YEAR_MS)).unwrap_or(i64::MAX)
 }
 
 /// The cluster of a command without a scenario.

@@ -10,7 +10,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 /// The flags that describe an application. `--user` is not among them, because it has a password.
-const KEYS: [&str; 17] = [
+const KEYS: [&str; 18] = [
     "topic",
     "copies",
     "feed",
@@ -22,6 +22,7 @@ const KEYS: [&str; 17] = [
     "rate",
     "burst",
     "never-commits",
+    "changes-values",
     "quiet-time",
     "restarts",
     "time-limit",
@@ -92,8 +93,8 @@ fn words_of(key: &str, values: &[String], file: &Path) -> Result<Vec<String>, St
     // Like its commands, the table names files beside it.
     let beside = |name: &str| file.with_file_name("").join(name).display().to_string();
     let word = |value: &String| match (key, value.as_str()) {
-        ("tls", "true") => Some("--tls".to_owned()),
-        ("tls", "false") => None,
+        ("tls" | "changes-values", "true") => Some(format!("--{key}")),
+        ("tls" | "changes-values", "false") => None,
         ("input", name) => Some(format!("--input={}", beside(name))),
         ("feed", both) if let Some((topic, name)) = both.split_once('=') => {
             Some(format!("--feed={topic}={}", beside(name)))

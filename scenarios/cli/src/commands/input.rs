@@ -42,7 +42,8 @@ pub(super) fn copy_flags(args: &ApplicationArgs) -> Vec<String> {
         ("--feed", Some(file.as_ref().map_or(topic.clone(), |file| format!("{topic}={}", file.display()))))
     });
     let groups = args.feeding.never_commits.iter().map(|group| ("--never-commits", Some(group.clone())));
-    feeds.chain(flags).chain(groups).flat_map(words).collect()
+    let switch = args.feeding.changes_values.then(|| "--changes-values".to_owned());
+    feeds.chain(flags).chain(groups).flat_map(words).chain(switch).collect()
 }
 
 fn is_json(args: &ApplicationArgs) -> bool {
@@ -56,6 +57,7 @@ pub(super) fn goal(args: &ApplicationArgs, has_check: bool, is_system: bool) -> 
         quiet_time: args.quiet_time,
         has_check,
         groups_without_commits: args.feeding.never_commits.clone(),
+        changes_values: args.feeding.changes_values,
         ..Goal::default()
     };
     if goal.quiet_time.is_some() && goal.feed.is_none() && !is_system {

@@ -10,6 +10,9 @@ use reports::account::{Entry, Kind};
 use reports::text::{counted, moment, number};
 use std::time::Duration;
 
+const COMPARED_VALUES: &str = "Values were compared, because each copy has the value of a record with its key. \
+    If the application computes its values, add --changes-values";
+
 /// The records of the input that must have a copy.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::outside) enum Due {
@@ -56,7 +59,7 @@ impl Feed {
         out: &mut Judged,
     ) -> Option<Shortfall> {
         let (input, output) = (&self.input, self.output());
-        let Traces { wanted, keys: traces, aborted, keeps_values } = self.traces(seen, &activity.backlog, wall_ms);
+        let Traces { wanted, keys: traces, aborted, keeps_values } = self.traces(seen, activity, wall_ms);
         if wanted.is_empty() {
             out.gaps.push(format!("nothing was written to {input}, so no copy was judged"));
             return None;
@@ -210,6 +213,13 @@ impl Case<'_> {
                         "the application ended before it was done: {what}. It has not committed them, so they can come again"
                     )
                 }
+                _ if self
+                    .traces
+                    .iter()
+                    .all(|trace| overdue(trace) == 0 || trace.found.len() >= trace.records.len()) =>
+                {
+                    format!("the application lost records or changed their values: {what}. {COMPARED_VALUES}")
+                }
                 _ => format!("the application lost records: {what}"),
             };
             let mut proof = self.evidence(first, &|trace| overdue(trace) > 0 && trace.lost.is_some() == lost.is_some());
@@ -241,6 +251,9 @@ impl Case<'_> {
             let first = match (is_of_cluster, self.doubt) {
                 (true, _) => format!("the cluster doubled records: {what}"),
                 (false, Some(doubt)) => format!("topic {what}; {doubt}"),
+                (false, None) if self.traces.iter().all(|trace| trace.found.len() <= trace.records.len()) => {
+                    format!("the application doubled records or changed their values: {what}. {COMPARED_VALUES}")
+                }
                 (false, None) => format!("the application doubled records: {what}"),
             };
             if count > 0 {

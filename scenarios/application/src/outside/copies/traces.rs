@@ -1,8 +1,8 @@
 //! Finds the copies of each record of the input.
 
-use crate::outside::Feed;
-use crate::outside::Seen;
 use crate::outside::backlog::Backlog;
+use crate::outside::defaults::RETENTION_MS;
+use crate::outside::{Activity, Feed, Seen};
 use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{ErrorCode, Offset, TopicIdPartition};
 use checker::cite;
@@ -14,8 +14,6 @@ use std::time::Duration;
 
 /// The most keys in the evidence, and the most sends of each.
 pub(super) const SHOWN: usize = 3;
-/// Kafka's default of `retention.ms`.
-const RETENTION_MS: u64 = 604_800_000;
 
 /// The id of a key, if the record has one.
 type Key = Option<u64>;
@@ -51,7 +49,7 @@ pub(super) struct KeyTrace<'a> {
     pub(super) is_out_of_order: bool,
     /// An acknowledged copy that is gone without a deletion.
     pub(super) lost: Option<&'a Send>,
-    /// The timestamp of a copy that retention deleted because it was old before the run began.
+    /// The timestamp of a copy that retention deleted because it was too old even for the oldest record of the input.
     pub(super) expired: Option<i64>,
     /// A copy was sent with the sequence number of another record.
     pub(super) is_shadowed: bool,
@@ -62,8 +60,8 @@ pub(super) struct KeyTrace<'a> {
 }
 
 impl KeyTrace<'_> {
-    /// Sorts the acknowledged copies that the final reads lack by what became of them. The run began at `wall_ms`.
-    fn follow_removed(&mut self, seen: &Seen<'_>, wall_ms: i64) {
+    /// Sorts the acknowledged copies that the final reads lack by what became of them. No correct timestamp is before `earliest_ms`.
+    fn follow_removed(&mut self, seen: &Seen<'_>, earliest_ms: i64) {
         let acknowledged = self
             .sends
             .iter()
@@ -74,8 +72,8 @@ impl KeyTrace<'_> {
             let is_below = |limits: &BTreeMap<TopicIdPartition, Offset>| {
                 limits.get(&send.partition).is_some_and(|limit| offset < *limit)
             };
-            let oldest =
-                wall_ms.saturating_sub_unsigned(ctx.rules(send.partition).cleanup.retention_ms.unwrap_or(RETENTION_MS));
+            let oldest = earliest_ms
+                .saturating_sub_unsigned(ctx.rules(send.partition).cleanup.retention_ms.unwrap_or(RETENTION_MS));
             let old = seen
                 .payload(send.value)
                 .map(|payload| payload.timestamp)
@@ -144,8 +142,11 @@ impl KeyTrace<'_> {
 }
 
 impl Feed {
-    pub(super) fn traces<'a>(&self, seen: &Seen<'a>, backlog: &Backlog, wall_ms: i64) -> Traces<'a> {
-        let (wanted, aborted_key) = (self.wanted(seen, backlog, wall_ms), Some(key_id(Self::ABORTED)));
+    pub(super) fn traces<'a>(&self, seen: &Seen<'a>, activity: &Activity, wall_ms: i64) -> Traces<'a> {
+        // A copy may keep the timestamp of its record.
+        let earliest_ms = self.oldest_timestamp().map_or(wall_ms, |oldest| oldest.min(wall_ms));
+        let wanted = self.wanted(seen, &activity.backlog, earliest_ms);
+        let aborted_key = Some(key_id(Self::ABORTED));
         let known: LeanSet<_> = wanted.iter().map(|record| record.key).chain([aborted_key]).collect();
         // A record without a key can get any key that the input lacks.
         let owner = |key: Option<u64>| if known.contains(&key) { key } else { None };
@@ -163,16 +164,17 @@ impl Feed {
         let aborted = if self.has_aborted { by_key.remove(&aborted_key) } else { None };
         let mut keys: Vec<_> = by_key.into_values().filter(|trace| !trace.records.is_empty()).collect();
         keys.lean_sort_by_key(|trace| trace.records[0]);
-        keys.iter_mut().for_each(|trace| trace.follow_removed(seen, wall_ms));
+        keys.iter_mut().for_each(|trace| trace.follow_removed(seen, earliest_ms));
 
         let values = |trace: &KeyTrace<'_>| -> [Vec<Option<u64>>; 2] {
             let of_records = trace.records.iter().map(|index| wanted[*index].value);
             [of_records.collect(), trace.found.values().map(|value| seen.payload(*value)?.value).collect()]
         };
-        let keeps_values = keys.iter().map(values).all(|[mut of_records, copies]| {
-            of_records.lean_sort();
-            copies.iter().all(|copy| of_records.binary_search(copy).is_ok())
-        });
+        let keeps_values = !activity.changes_values
+            && keys.iter().map(values).all(|[mut of_records, copies]| {
+                of_records.lean_sort();
+                copies.iter().all(|copy| of_records.binary_search(copy).is_ok())
+            });
         for trace in &mut keys {
             let [of_records, copies] =
                 values(trace).map(|values| if keeps_values { values } else { vec![None; values.len()] });
@@ -186,7 +188,7 @@ impl Feed {
     }
 
     /// Our own records, and then those of the application that a consumer with read_committed gets.
-    fn wanted(&self, seen: &Seen<'_>, backlog: &Backlog, wall_ms: i64) -> Vec<Wanted> {
+    fn wanted(&self, seen: &Seen<'_>, backlog: &Backlog, earliest_ms: i64) -> Vec<Wanted> {
         let is_input = |send: &Send| seen.ctx.topics.get(&send.partition.topic) == Some(&self.input);
 
         // Another writer shifts the offsets of our records.
@@ -209,7 +211,7 @@ impl Feed {
         for (key, mut trace) in
             Self::sent(seen, &|send, writer| (is_input(send) && backlog.is_writer(writer)).then_some(send.key))
         {
-            trace.follow_removed(seen, wall_ms);
+            trace.follow_removed(seen, earliest_ms);
             wanted.extend(trace.found.into_iter().map(|(place, value)| Wanted {
                 key,
                 value: seen.payload(value).and_then(|payload| payload.value),

@@ -2,7 +2,7 @@
 
 use super::Member;
 use crate::outside::recording::{seal, unseal};
-use crate::outside::{Date, Goal, MAX_SIZE, MAX_TIME_LIMIT, add_defaults, older};
+use crate::outside::{Date, Goal, MAX_SIZE, MAX_TIME_LIMIT, add_defaults, extend_retention, older};
 use broker_security::TestUser;
 use scenarios_file::{MAX_INSTANCES, Scenario};
 use scenarios_program::secrets;
@@ -21,7 +21,7 @@ pub const COMMAND_OPTIONS: &str = "guests.bin";
 pub(crate) const RUNS: &str = "target/trial";
 
 const MAGIC: &[u8] = b"kafka-trial guests\n";
-const VERSION: u8 = 3;
+const VERSION: u8 = 4;
 
 /// The options of a command, which the folder of a run keeps. They have no password.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -104,9 +104,16 @@ impl CommandOptions {
 
     fn of_older(version: u8, content: &[u8]) -> Option<Self> {
         let ((instances, topics), rest) = postcard::take_from_bytes(content).ok()?;
-        let (goal, rest) = older::take_goal(rest, version == 1)?;
+        let (goal, rest) = match version {
+            1 | 2 => older::take_goal(rest, version == 1)?,
+            _ => older::take_detailed_goal(rest)?,
+        };
         let ((restarts, time_limit, max_bytes, tls, users, copy_flags), rest) = postcard::take_from_bytes(rest).ok()?;
-        let (system, check) = if version == 1 { (None, None) } else { postcard::from_bytes(rest).ok()? };
+        let ((system, check), date) = match version {
+            1 => ((None, None), Date::OF_OLDER_RUNS),
+            2 => (postcard::from_bytes(rest).ok()?, Date::OF_OLDER_RUNS),
+            _ => postcard::from_bytes(rest).ok()?,
+        };
         Some(CommandOptions {
             instances,
             topics,
@@ -119,7 +126,7 @@ impl CommandOptions {
             copy_flags,
             system,
             check,
-            date: Date::OF_OLDER_RUNS,
+            date,
         })
     }
 
@@ -179,7 +186,8 @@ impl Application {
 
     /// Gives a scenario the topics and the settings that the command needs.
     pub fn add_defaults(&self, scenario: &mut Scenario) {
-        let CommandOptions { topics, goal, max_bytes, .. } = &self.options;
+        let CommandOptions { topics, goal, max_bytes, date, .. } = &self.options;
         add_defaults(scenario, topics, goal, *max_bytes);
+        extend_retention(scenario, goal, date.millis);
     }
 }

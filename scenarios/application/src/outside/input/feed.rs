@@ -105,6 +105,10 @@ impl Feed {
         self.details.iter().filter_map(|details| details.timestamp).max()
     }
 
+    pub(crate) fn oldest_timestamp(&self) -> Option<i64> {
+        self.details.iter().filter_map(|details| details.timestamp).min()
+    }
+
     pub(crate) fn first_offset(&self) -> Offset {
         Offset(if self.has_aborted { 2 } else { 0 })
     }

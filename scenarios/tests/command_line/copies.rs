@@ -1,0 +1,46 @@
+//! Correct applications that resemble a mistake pass, and that mistake still fails.
+
+use crate::user::User;
+use std::process::Command;
+
+const RUN: &str = "run one.toml --seed 1 --topic in --topic out --copies in:out --input input";
+/// The first of March and of April 2026.
+const MARCH_MS: i64 = 1_772_323_200_000;
+const APRIL_MS: i64 = 1_775_001_600_000;
+
+/// `app.sh` writes the records of its arguments, and waits until the broker has applied retention.
+fn user(input: &str) -> Option<User> {
+    let user = crate::guests::user("", r#"./write "$@" && sleep 40"#)?;
+    user.write("input", input);
+    assert!(Command::new("cc").args(["-o", "write", "write.c"]).current_dir(&user.0).status().unwrap().success());
+    Some(user)
+}
+
+#[test]
+fn copies_may_keep_the_times_of_an_old_sample_but_not_turn_them_into_seconds() {
+    let line = |key: &str, millis: i64| format!(r#"{{"key":"{key}","value":"1","timestamp":{millis}}}"#) + "\n";
+    let Some(user) = user(&(line("a", MARCH_MS) + &line("b", APRIL_MS))) else { return };
+    let run = |flags: &str, first: i64| {
+        format!("{RUN} --input-format json --expect at-least-once {flags} -- sh app.sh a 1 {first} b 1 {APRIL_MS}")
+    };
+    // Retention deletes whole segments, so each record gets its own.
+    let rolling = "--set log.roll.ms=1000";
+
+    user.sees(&run(&format!("{rolling} --out kept"), MARCH_MS), 0, &["out has 2 of 2 keys"]);
+    assert!(user.read("kept/scenario.toml").contains("3283201000"), "7 days, 31 days, and the second after midnight");
+    user.sees(&run(&format!("{rolling} --set retention.ms=604800000"), MARCH_MS), 0, &["out has 2 of 2 keys"]);
+    user.sees(&run(rolling, MARCH_MS / 1000), 10, &["out lacks 1 of 2 keys", "Kafka expects milliseconds"]);
+}
+
+#[test]
+fn computed_values_are_only_counted_on_request_and_a_missing_copy_still_fails() {
+    let Some(user) = user("lamp\t30\nlamp\t10\nlamp\t50\n") else { return };
+    let run = |flags: &str, values: &[u8]| {
+        let records: Vec<_> = values.iter().map(|value| format!("lamp {value} -1")).collect();
+        format!("{RUN} --expect at-least-once {flags} -- ./write {}", records.join(" "))
+    };
+
+    user.sees(&run("", &[30, 30, 50]), 10, &["lost records or changed their values", "add --changes-values"]);
+    user.sees(&run("--changes-values", &[30, 30, 50]), 0, &["out has 3 of 3 records", "only counted"]);
+    user.sees(&run("--changes-values", &[30, 50]), 10, &["lost records: out lacks 1 of 3", "--changes-values"]);
+}
