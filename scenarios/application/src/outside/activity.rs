@@ -1,11 +1,11 @@
 //! What outside clients did.
 
-use super::backlog::Backlog;
 use super::first_offsets::FirstOffsets;
 use super::habits::Habits;
 use super::notices::Notices;
 use super::printing::Printing;
 use super::profile::Profile;
+use super::progress::{Backlog, LastStart};
 use super::{Exit, Input, Stop};
 use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
@@ -49,17 +49,6 @@ pub(super) struct Standstill {
     pub(super) time: Duration,
     /// Sentences about its positions and its last request.
     pub(super) lines: Vec<String>,
-}
-
-/// The application was started once more, because its result was incomplete.
-#[derive(Default)]
-pub(super) struct LastStart {
-    pub(super) at: Duration,
-    /// It had reached its time limit.
-    pub(super) is_late: bool,
-    /// The counters of the [`Backlog`] when the former processes had ended.
-    pub(super) copied: u64,
-    pub(super) steps: u64,
 }
 
 #[derive(Default)]

@@ -3,7 +3,7 @@
 //! It does the same in every tick, live and in a replay: each poll of a task draws from the executor's random numbers. Only the calls
 //! of the event loop differ, and they block the whole world.
 
-mod last_start;
+mod completion;
 mod simulated;
 
 use super::check::Check;
@@ -11,12 +11,11 @@ use super::commands::Commands;
 use super::first_offsets::FirstOffsets;
 use super::link::{Link, Surroundings};
 use super::picture::Picture;
-use super::progress::{Progress, Work};
+use super::progress::{self, Backlog, Completion};
 use super::{Exchange, Exit, Grant, Input, MAX_TIME_LIMIT, Output, Outside, Source, Stop, state};
 use broker_env::SharedEnv;
 use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
-use last_start::Stage;
 use scenarios_runner::cluster::mailbox::{Interference, OutsideFault};
 use scenarios_runner::recorder::moment;
 use scenarios_runner::recorder::wire::News;
@@ -34,9 +33,6 @@ const LINGER: Duration = Duration::from_secs(1);
 /// What a recorded input takes besides its bytes.
 const INPUT_BYTES: u64 = size_of::<(u64, Input)>() as u64;
 
-/// The ticks for which guests go on after the last fault, so that a retry after the usual timeout of 30 s comes before the check.
-const AFTERMATH: u64 = 35_000;
-
 fn is_refusal(fault: &OutsideFault) -> bool {
     matches!(fault.what, Interference::Refuse { .. })
 }
@@ -45,8 +41,8 @@ struct Bridge {
     around: Surroundings,
     commands: Commands,
     check: Check,
-    progress: Option<Progress>,
-    stage: Stage,
+    backlog: Backlog,
+    completion: Option<Completion>,
     /// Simulated milliseconds since the start.
     tick: u64,
     picture: Picture,
@@ -70,16 +66,20 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, o
     outside.activity().has_workloads = scene.shared.mailbox(|mailbox| !mailbox.scenario.workloads.is_empty());
     outside.activity().changes_values = outside.plan.goal.changes_values;
     let (commands, goal) = (Commands::new(outside.members(), &outside.plan, start), &outside.plan.goal);
-    let progress = (goal.feed.is_some() || outside.is_system()).then(|| {
+    let completion = completion::machine(&outside);
+    if completion.is_some() {
         outside.activity().first_offsets = scene.shared.view(|view| FirstOffsets::new(goal, view, commands.count()));
-        scene.shared.view(|view| Progress::new(goal, view, outside.is_system()))
-    });
+    }
+    let backlog = goal
+        .feed
+        .as_ref()
+        .map(|feed| scene.shared.view(|view| Backlog::new(feed, view, goal.copies().is_some(), outside.is_system())));
     let mut bridge = Bridge {
         picture: Picture::default(),
         check: Check::new(commands.count(), goal.has_check),
         commands,
-        progress,
-        stage: Stage::Working,
+        backlog: backlog.unwrap_or_default(),
+        completion,
         tick: 0,
         around: Surroundings { world, host, env, scene, outside: outside.clone() },
         links: LeanMap::new(),
@@ -97,7 +97,7 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, o
     std::mem::take(&mut bridge.links).into_values().for_each(|link| link.close(&bridge.around));
 
     let (mut activity, scene) = (outside.activity(), &bridge.around.scene);
-    activity.backlog = bridge.progress.map(|progress| progress.backlog).unwrap_or_default();
+    activity.backlog = bridge.backlog;
     bridge.commands.finish(&mut activity);
     activity.profile.groups_without_commits = scene.shared.view(|view| activity.first_offsets.finish(view));
     let zero = scene.shared.mailbox(|mailbox| mailbox.first_contact).unwrap_or(start);
@@ -163,7 +163,7 @@ impl Bridge {
     }
 
     fn stop(&mut self, why: Stop) {
-        self.note_standstill(self.tick);
+        self.step(progress::Input::RunEnds);
         self.around.outside.activity().notices.is_over = true;
         self.check.cancel(&mut self.outputs);
         self.commands.stop(why, &mut self.outputs);
@@ -177,8 +177,8 @@ impl Bridge {
         let (now, mut activity) = (self.around.world.now(), self.around.outside.activity());
         activity.assertions.close(index, moment(now));
         if index == self.commands.count() {
-            let is_simulated = self.around.outside.application.is_some() && self.progress.is_some();
-            let may_restart = is_simulated && activity.last_start.is_none() && self.commands.have_clients();
+            let may_restart =
+                self.completion.as_ref().is_some_and(Completion::can_start_again) && self.commands.have_clients();
             return self.check.exited(now, exit, (self.commands.ending().is_none(), may_restart), &mut activity);
         }
         if self.commands.has_fetched(index) {
@@ -309,15 +309,18 @@ impl Bridge {
         }
 
         // What the check reads is no progress of the application.
-        let has_caught_up = (!self.check.has_begun() || self.check.awaits_start()) && {
-            let is_quiet = self.is_quiet(tick, &news, is_hindered);
-            self.note_work(has_written);
-            self.is_final(tick, is_quiet)
-        };
-        let Surroundings { scene, outside, world, .. } = &self.around;
-        if has_caught_up && outside.activity().last_start.as_ref().is_some_and(|start| start.is_late) {
-            return Some(Stop::TimeLimit);
+        let mut stop = None;
+        if !self.check.has_begun() || self.check.awaits_start() {
+            let seen = self.observe(&news, is_hindered);
+            self.note_work(has_written || seen.is_some_and(|seen| seen.is_unfinished()));
+            stop = seen.and_then(|seen| self.step(progress::Input::Observed(seen)));
         }
+        if stop == Some(Stop::TimeLimit) {
+            return stop;
+        }
+
+        let has_caught_up = stop == Some(Stop::CaughtUp);
+        let Surroundings { scene, outside, world, .. } = &self.around;
         if !outside.plan.goal.has_check {
             return (has_caught_up && outside.plan.has_command).then_some(Stop::CaughtUp);
         }
@@ -331,47 +334,11 @@ impl Bridge {
         self.check.is_over().then_some(Stop::CaughtUp)
     }
 
-    fn note_work(&self, has_written: bool) {
+    /// `has_records`: the application has just written records, or has not finished those that it has.
+    fn note_work(&self, has_records: bool) {
         let activity = &mut *self.around.outside.activity();
-        let is_busy = has_written
-            || self.progress.as_ref().is_some_and(Progress::is_unfinished)
-            || self.commands.have_load()
-            || self.links.values().any(Link::is_writing);
+        let is_busy = has_records || self.commands.have_load() || self.links.values().any(Link::is_writing);
         let now = Duration::from_nanos(self.around.scene.now().0);
         activity.profile.follow(now, is_busy && !activity.notices.is_over, &activity.requests);
-    }
-
-    fn is_quiet(&mut self, tick: u64, news: &[News], is_hindered: bool) -> bool {
-        let (Surroundings { scene, outside, .. }, Some(progress)) = (&self.around, &mut self.progress) else {
-            return false;
-        };
-        let was_starting =
-            std::mem::replace(&mut progress.is_starting, self.commands.are_starting(self.around.world.now()));
-        let now = self.around.world.now();
-        let mut activity = outside.activity();
-        progress.keeps_own_offsets = !activity.habits.uses_group() && !activity.habits.has_tried_to_commit();
-        let has_input_to_come = activity.is_feeding || self.commands.have_load();
-        let is_hindered =
-            is_hindered || was_starting != progress.is_starting || now < self.skips_until || has_input_to_come;
-
-        let steps = progress.backlog.steps;
-        let of_cluster = scene.shared.view(|view| progress.ask_cluster(view));
-        if progress.backlog.steps > steps {
-            activity.progressed();
-        }
-        let work = self.links.values().map(|link| link.work(now)).fold(of_cluster, Work::max);
-
-        // A refusal that still waits for its requests is calm, but not while it hits them.
-        let is_refused = news.iter().any(|news| matches!(news, News::Refused(_)));
-        let refuses = |fault: &mut OutsideFault| is_refused && is_refusal(fault);
-        let is_calm = scene.shared.mailbox(|mailbox| mailbox.is_calm && !mailbox.active().any(refuses));
-
-        if outside.application.is_some()
-            && (outside.plan.goal.has_check || outside.is_system())
-            && scene.shared.mailbox(|mailbox| !mailbox.account.is_empty())
-        {
-            progress.aftermath = AFTERMATH;
-        }
-        progress.has_caught_up(tick, news, if is_hindered { Work::Pending } else { work }, is_calm)
     }
 }

@@ -1,8 +1,8 @@
 //! The sentences that lead from a failure of the application to its cause.
 
-use super::activity::LastStart;
 use super::copies::Shortfall;
 use super::habits::Risk;
+use super::progress::{Hang, LastStart, Missing};
 use super::{Activity, Ending, Judged, Outside, Seen, Stop};
 use checker::{OpKind, Outcome};
 use reports::text::{counted, moment};
@@ -23,18 +23,16 @@ fn has_deleted_output(seen: &Seen<'_>) -> bool {
 impl Outside {
     /// What its last start has shown about an application that stood still. `None` if only a loss is left, or nothing.
     pub(super) fn hang(&self, activity: &Activity, start: &LastStart, short: Option<&Shortfall>) -> Option<String> {
-        let has_gone_on = activity.backlog.copied > start.copied || activity.is_cured();
-        let is_stuck = short.map_or(start.is_late, |short| short.can_come);
-        let result = match () {
-            () if activity.is_cured() => "Its check passed only after one more start",
-            () if has_gone_on && short.is_some_and(|short| short.can_come) => {
-                "After one more start it went on, but did not finish"
-            }
-            () if has_gone_on || is_stuck && activity.backlog.steps > start.steps => {
-                "It went on only after one more start"
-            }
-            () if is_stuck => "One more start did not help",
-            () => return None,
+        let missing = match short {
+            None => Missing::Nothing,
+            Some(short) if short.can_come => Missing::CanCome,
+            Some(_) => Missing::Lost,
+        };
+        let result = match start.hang(&activity.backlog, missing, activity.is_cured())? {
+            Hang::CheckPassed => "Its check passed only after one more start",
+            Hang::ContinuedPartly => "After one more start it went on, but did not finish",
+            Hang::Continued => "It went on only after one more start",
+            Hang::StayedStuck => "One more start did not help",
         };
 
         let who = if self.is_system() { "system" } else { "command" };

@@ -9,7 +9,6 @@
 mod activity;
 mod assertions;
 pub(crate) mod authentication;
-mod backlog;
 mod bridge;
 mod check;
 mod clients;

@@ -3,6 +3,7 @@
 use super::{Bridge, LINGER};
 use crate::outside::guests::{Application, Arrival, Guests, Role};
 use crate::outside::link::Link;
+use crate::outside::progress::Input;
 use crate::outside::{Exit, Stop};
 use reports::guests::Downtime;
 use reports::guests::ServiceEvent;
@@ -123,7 +124,7 @@ impl Driver<'_> {
         let is_late = !is_checking && self.used >= self.application.options.time_limit + self.feeding_time;
         let why = self.bridge.reason_to_stop(tick, self.is_hindered(RECONNECTING));
         why.or(is_asked.then_some(Stop::Asked))
-            .or_else(|| (is_late && self.bridge.is_out_of_time(tick)).then_some(Stop::TimeLimit))
+            .or_else(|| if is_late { self.bridge.step(Input::PastTimeLimit) } else { None })
     }
 
     /// Ends the run without a verdict on the application.

@@ -1,7 +1,7 @@
 //! Finds the copies of each record of the input.
 
-use crate::outside::backlog::Backlog;
 use crate::outside::defaults::RETENTION_MS;
+use crate::outside::progress::Backlog;
 use crate::outside::{Activity, Feed, Seen};
 use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use broker_types::{ErrorCode, Offset, TopicIdPartition};

@@ -1,6 +1,7 @@
 //! How far an application is with its input.
 
-use super::Feed;
+use super::Work;
+use crate::outside::Feed;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{Offset, TopicId, TopicIdPartition};
 use reports::text::counted;
@@ -12,19 +13,19 @@ const SHOWN: usize = 6;
 
 /// A partition of the input. All offsets are exclusive.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Positions {
+struct Positions {
     high_watermark: Offset,
     /// The end of our own records, if no other writer counts.
     limit: Option<Offset>,
     /// Of the latest fetch, and of the furthest one.
-    pub(super) read: Offset,
+    read: Offset,
     furthest: Offset,
     /// The end of the last record in any fetch.
     delivered: Offset,
     /// What a share group has acknowledged.
     settled: Offset,
     /// Of the group that is furthest, and of the one that is most behind.
-    pub(super) committed: Offset,
+    committed: Offset,
     committed_by_all: Offset,
     /// The latter before the last start.
     committed_before: Offset,
@@ -34,7 +35,7 @@ pub(super) struct Positions {
 
 impl Positions {
     /// How far the application has to come. No client commits the markers and aborted records after its last record.
-    pub(super) fn end(&self) -> Offset {
+    fn end(&self) -> Offset {
         let end = if self.furthest >= self.high_watermark { self.delivered } else { self.high_watermark };
         self.limit.map_or(end, |limit| limit.min(end))
     }
@@ -49,7 +50,7 @@ impl Positions {
 }
 
 #[derive(Default)]
-pub(super) struct Backlog {
+pub(crate) struct Backlog {
     /// The topic whose records need copies, and those for the copies.
     source: Option<TopicId>,
     outputs: Vec<TopicId>,
@@ -59,11 +60,11 @@ pub(super) struct Backlog {
     /// The number of copies that each key still needs. It is negative if a copy was acknowledged before its record.
     needed: LeanMap<Option<u64>, i64>,
     /// The sum of the positive ones.
-    pub(super) unwritten: usize,
+    pub(crate) unwritten: usize,
     /// The number of copies that were needed when they came.
-    pub(super) copied: u64,
+    pub(crate) copied: u64,
     /// It rises with each record that is read or copied for the first time, and with each commit that advances.
-    pub(super) steps: u64,
+    pub(crate) steps: u64,
     /// The instances that have fetched the input.
     readers: LeanSet<usize>,
     is_in_last_start: bool,
@@ -71,7 +72,7 @@ pub(super) struct Backlog {
 
 impl Backlog {
     /// `is_system`: another service can write into the input.
-    pub(super) fn new(feed: &Feed, view: &View, needs_copies: bool, is_system: bool) -> Self {
+    pub(crate) fn new(feed: &Feed, view: &View, needs_copies: bool, is_system: bool) -> Self {
         let mut backlog = Backlog {
             source: if needs_copies { view.topic_id(&feed.input) } else { None },
             outputs: feed.outputs.iter().filter_map(|name| view.topic_id(name)).collect(),
@@ -96,54 +97,75 @@ impl Backlog {
         backlog
     }
 
-    pub(super) fn all(&self, holds: impl Fn(&Positions) -> bool) -> bool {
+    fn all(&self, holds: impl Fn(&Positions) -> bool) -> bool {
         self.partitions.values().all(holds)
     }
 
-    pub(super) fn is_committed(&self) -> bool {
+    pub(crate) fn is_committed(&self) -> bool {
         self.all(|known| known.committed >= known.end())
     }
 
-    pub(super) fn is_read(&self) -> bool {
+    pub(crate) fn is_read(&self) -> bool {
         self.all(|known| known.read.max(known.committed) >= known.end())
     }
 
     /// Whether its topics are still empty.
-    pub(super) fn awaits_input(&self) -> bool {
+    pub(crate) fn awaits_input(&self) -> bool {
         !self.partitions.is_empty() && self.all(|known| known.high_watermark == Offset::ZERO)
     }
 
-    pub(super) fn has_begun(&self) -> bool {
+    pub(crate) fn has_begun(&self) -> bool {
         self.steps > 0
     }
 
-    pub(super) fn has_open_output(&self, view: &View) -> bool {
+    fn has_open_output(&self, view: &View) -> bool {
         self.outputs.iter().any(|topic| view.has_open_transaction_in(*topic))
     }
 
-    pub(super) fn is_past(&self, partition: TopicIdPartition, offset: Offset) -> bool {
+    pub(crate) fn is_past(&self, partition: TopicIdPartition, offset: Offset) -> bool {
         self.partitions.get(&partition).is_some_and(|known| known.is_past(offset))
     }
 
     /// The number of records that the application has neither read nor committed.
-    pub(super) fn unread(&self) -> usize {
+    pub(crate) fn unread(&self) -> usize {
         let unread = |known: &Positions| known.end() - known.read.max(known.committed).max(self.first_offset);
         self.partitions.values().map(|known| usize::try_from(unread(known)).unwrap_or(0)).sum()
     }
 
     /// Whether what this instance writes into the input needs a copy. A reader of the input only puts records back for a retry.
-    pub(super) fn is_writer(&self, instance: usize) -> bool {
+    pub(crate) fn is_writer(&self, instance: usize) -> bool {
         !self.has_own_records || !self.readers.contains(&instance)
     }
 
     /// The former processes have ended.
-    pub(super) fn begin_last_start(&mut self) {
+    pub(crate) fn begin_last_start(&mut self) {
         self.is_in_last_start = true;
         self.partitions.values_mut().for_each(|known| known.committed_before = known.committed_by_all);
     }
 
+    /// Updates the positions, and returns the work that the cluster shows.
+    pub(crate) fn work_in_cluster(&mut self, view: &View, judges_only_copies: bool) -> Work {
+        match view.has_open_transactions() {
+            _ if self.ask_cluster(view) || self.awaits_input() => Work::Pending,
+            true if self.has_open_output(view) => Work::Pending,
+            true => Work::Transaction,
+            // A later stage of the application has not committed its own input, and so may process it again.
+            false if !judges_only_copies && view.has_lag() => Work::Other,
+            false => Work::None,
+        }
+    }
+
+    /// Applies the news, and returns the work that it shows.
+    pub(crate) fn work_in_news(&mut self, news: &News) -> Work {
+        match news {
+            _ if self.follow(news) => Work::Pending,
+            News::Acked(..) | News::Refused(_) => Work::Other,
+            _ => Work::None,
+        }
+    }
+
     /// Takes the ends of the logs and the committed offsets. Returns whether a commit has advanced.
-    pub(super) fn ask_cluster(&mut self, view: &View) -> bool {
+    fn ask_cluster(&mut self, view: &View) -> bool {
         let before = self.steps;
         for (id, known) in &mut self.partitions {
             let logs = view.partitions.get(id).into_iter().flat_map(|state| state.logs.values());
@@ -159,7 +181,7 @@ impl Backlog {
     }
 
     /// Returns whether it is work on the input, also work that is repeated.
-    pub(super) fn follow(&mut self, news: &News) -> bool {
+    fn follow(&mut self, news: &News) -> bool {
         match *news {
             News::Written { partition, ref keys, instance } if self.source == Some(partition.topic) => {
                 if instance.is_none_or(|instance| self.is_writer(instance)) {
@@ -218,7 +240,7 @@ impl Backlog {
     }
 
     /// A sentence with the positions, first those that are behind.
-    pub(super) fn describe(&self, view: &View) -> Option<String> {
+    pub(crate) fn describe(&self, view: &View) -> Option<String> {
         let (done, behind): (Vec<_>, Vec<_>) =
             self.partitions.iter().partition(|(_, known)| known.committed >= known.end());
         let shown = behind.into_iter().chain(done).take(SHOWN).map(|(id, known)| {
@@ -229,14 +251,6 @@ impl Backlog {
         let more = self.partitions.len().saturating_sub(SHOWN) as u64;
         let parts: Vec<String> = shown.chain((more > 0).then(|| counted(more, "more partition"))).collect();
         (!parts.is_empty()).then(|| format!("Its positions: {}.", parts.join("; ")))
-    }
-
-    /// One partition with two records, all read.
-    #[cfg(test)]
-    pub(super) fn example(unwritten: usize, committed: i64) -> Self {
-        let end = Offset(2);
-        let known = Positions { high_watermark: end, read: end, committed: Offset(committed), ..Positions::default() };
-        Backlog { unwritten, partitions: [(TopicIdPartition::METADATA, known)].into(), ..Backlog::default() }
     }
 }
 

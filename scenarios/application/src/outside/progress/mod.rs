@@ -1,0 +1,91 @@
+//! Decides whether the application has finished, and separates a loss from a hang.
+//!
+//! The [`Backlog`] tracks how much of the input is read, copied and committed. The bridge summarizes it in an [`Observation`], passes
+//! that to the state machine [`Completion`], and executes the outputs. Afterwards, [`LastStart::hang`] interprets a last start.
+//!
+//! All times count from the start of the bridge, in whole milliseconds.
+
+mod backlog;
+mod last_start;
+mod machine;
+mod quiet;
+#[cfg(test)]
+mod tests;
+
+pub(super) use backlog::Backlog;
+pub(super) use last_start::{Hang, LastStart, Missing};
+pub(super) use machine::{Completion, Input, Output};
+
+use std::time::Duration;
+
+/// The properties of a run that decide how long to wait.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(super) struct Rules {
+    /// Only a simulated application is started once more.
+    pub(super) is_simulated: bool,
+    /// Without a command, the clients belong to a user of `trial serve`.
+    pub(super) has_command: bool,
+    /// Each record of the input needs a copy.
+    pub(super) expects_copies: bool,
+    pub(super) has_check: bool,
+    pub(super) is_system: bool,
+    /// `--quiet-time`
+    pub(super) quiet_time: Option<Duration>,
+}
+
+impl Rules {
+    /// Whether the copies show the whole result.
+    pub(super) fn judges_only_copies(&self) -> bool {
+        self.expects_copies && !self.has_check
+    }
+
+    /// Returns `wait`, or `--quiet-time` if that is longer.
+    fn at_least(&self, wait: Duration) -> Duration {
+        wait.max(self.quiet_time.unwrap_or_default())
+    }
+}
+
+/// What the application is in the middle of.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Work {
+    #[default]
+    None,
+    /// A write that may be a heartbeat, or a step on the way to the output.
+    Other,
+    /// A transaction is open in other topics, and can hold back their readers.
+    Transaction,
+    /// Work that can still change the output.
+    Pending,
+}
+
+/// The state of the application and of the faults at one moment.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(super) struct Observation {
+    /// [`Backlog::steps`]
+    pub(super) steps: u64,
+    pub(super) lacks_copies: bool,
+    /// The application has fetched the whole input.
+    pub(super) is_read: bool,
+    /// The application has committed the whole input.
+    pub(super) is_committed: bool,
+    /// The application has neither joined a group nor tried to commit, like a framework with checkpoints.
+    pub(super) keeps_own_offsets: bool,
+    pub(super) work: Work,
+    /// A process has not fetched yet.
+    pub(super) is_starting: bool,
+    /// A process has received a signal, and has not exited yet.
+    pub(super) is_stopping: bool,
+    /// A fault is active, or a node has not recovered.
+    pub(super) is_disturbed: bool,
+    pub(super) has_had_faults: bool,
+    /// Each try of the user's check has failed, and the next try waits for the last start.
+    pub(super) check_awaits_start: bool,
+}
+
+impl Observation {
+    /// Whether records are in flight: the application has begun, and has not copied or committed all that has arrived.
+    pub(super) fn is_unfinished(&self) -> bool {
+        let is_done = if self.keeps_own_offsets { self.is_read } else { self.is_committed };
+        self.steps > 0 && (self.lacks_copies || !is_done)
+    }
+}
