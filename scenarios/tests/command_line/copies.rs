@@ -44,3 +44,20 @@ fn computed_values_are_only_counted_on_request_and_a_missing_copy_still_fails() 
     user.sees(&run("--changes-values", &[30, 30, 50]), 0, &["out has 3 of 3 records", "only counted"]);
     user.sees(&run("--changes-values", &[30, 50]), 10, &["lost records: out lacks 1 of 3", "--changes-values"]);
 }
+
+#[test]
+fn empty_headers_are_written_if_they_fit_into_a_record_and_refused_with_their_line_otherwise() {
+    let line = |count: usize| {
+        format!(
+            r#"{{"key":"a","value":"{}","headers":[{}]}}"#,
+            "v".repeat(980_001),
+            vec![r#""",null"#; count].join(",")
+        )
+    };
+    let Some(user) = user(&line(9999)) else { return };
+    let run = format!("{RUN} --input-format json --expect at-least-once -- ./write a 1 -1");
+    user.sees(&run, 0, &["out has 1 of 1 key"]);
+
+    user.write("input", &line(10_000));
+    user.sees(&run, 14, &["line 1: its record has more than 1000000 bytes with its headers"]);
+}

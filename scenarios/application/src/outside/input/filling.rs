@@ -46,16 +46,16 @@ pub(crate) async fn fill<'a>(setup: &'a Setup, outside: &'a Outside) -> Result<L
             .map(|partition| Record { key: Some(Feed::ABORTED.into()), ..record(setup, feed, first, partition) });
         write_and_abort(setup, &client, aborted.collect()).await.map_err(failed)?;
     }
+    let config = producer_config();
     if feed.interval.is_none() {
-        write(setup, outside, feed, Producer::new(&client, ProducerConfig::default())).await?;
+        write(setup, outside, feed, Producer::new(&client, config)).await?;
         return Ok(Box::pin(async {}));
     }
 
     // The input has to outlast each fault, and its times count from the first connection, as theirs do.
     outside.activity().unfed = feed.records.len();
     outside.activity().is_feeding = true;
-    let producer =
-        Producer::new(&client, ProducerConfig { delivery_timeout: MAX_TIME_LIMIT, ..ProducerConfig::default() });
+    let producer = Producer::new(&client, ProducerConfig { delivery_timeout: MAX_TIME_LIMIT, ..config });
     Ok(Box::pin(async move {
         while !setup.scene.shared.mailbox(|mailbox| mailbox.has_schedule) {
             setup.cluster.world.sleep(POLL).await;
@@ -65,6 +65,11 @@ pub(crate) async fn fill<'a>(setup: &'a Setup, outside: &'a Outside) -> Result<L
         }
         outside.activity().is_feeding = false;
     }))
+}
+
+/// The producer estimates up to ten times the real size of a header. It must not refuse a record that the broker accepts.
+fn producer_config() -> ProducerConfig {
+    ProducerConfig { max_request_size: 16 << 20, ..ProducerConfig::default() }
 }
 
 fn record(setup: &Setup, feed: &Feed, index: usize, partition: i32) -> Record {
@@ -123,7 +128,7 @@ async fn write_and_abort(setup: &Setup, client: &Client, records: Vec<Record>) -
         transactional_id: "input-of-trial".into(),
         timeout,
         max_transaction_version: 2,
-        producer: ProducerConfig::default(),
+        producer: producer_config(),
     };
     let mut producer = TransactionalProducer::new(client, config).await.map_err(|error| error.code)?;
     let mut transaction = producer.begin().await.map_err(|error| error.code)?;
