@@ -191,6 +191,108 @@ fn a_marker_that_its_deposed_leader_acknowledges_late_counts_at_its_offset() {
     assert_eq!([5, 6, 7, 8].map(fires), [true, false, false, true]);
 }
 
+/// The controller replaces broker 2 as leader of partition 1.
+fn deposed() -> Event {
+    let mut fact = changed(Some(1), 4, 1, &[1, 3]);
+    if let Observation::PartitionChanged(fact) = &mut fact {
+        fact.partition = partition(1);
+    }
+    Says(102, 0, fact)
+}
+
+/// Broker 2 appends a marker of the coordinator of epoch 6.
+fn marked(offset: i64, commit: bool) -> Vec<Event> {
+    vec![stamped(offset, stamp(50, 0, None), true), marker(offset, 6, commit)]
+}
+
+fn acknowledged_late(offset: i64) -> Event {
+    let mut fact = acknowledged(3, offset, offset + 1, 3);
+    if let Observation::Acknowledged(fact) = &mut fact {
+        fact.partition = partition(1);
+    }
+    Says(2, 0, fact)
+}
+
+/// The violations and the allowed cases of `transaction-markers`.
+fn marker_findings(transaction_version: u8, more: &[Event]) -> (u64, u64) {
+    let ctx = checker::Context { transaction_version: checker::TransactionVersion(transaction_version), ..ctx() };
+    let results = observe(ctx, &[&story(), more].concat()).finish(&disk());
+    let result = results.into_iter().find(|result| result.id == "transaction-markers").unwrap();
+    (result.violations_in_all, result.allowed_in_all())
+}
+
+/// The producer has committed an earlier transaction in the same epoch, so a copy of that marker follows a decision.
+#[test]
+fn a_late_acknowledged_marker_that_turns_an_abort_into_a_commit_is_found() {
+    let state = |state| transaction("transfer", 50, 0, state, &[1]);
+    let data = stamped(8, stamp(50, 0, Some(4)), true);
+    let violations = |before: [Event; 2], commit: bool| {
+        let begin =
+            [vec![state(TransactionState::Ongoing)], before.to_vec(), vec![state(TransactionState::PrepareAbort)]];
+        let end = vec![marker(10, 6, false), acknowledged_late(9), state(TransactionState::CompleteAbort)];
+        marker_findings(2, &[begin.concat(), marked(9, commit), end].concat()).0
+    };
+
+    let data_first = [data.clone(), deposed()];
+    assert_eq!([false, true].map(|commit| violations(data_first.clone(), commit)), [0, 1]);
+    let deposed_first = [deposed(), data];
+    assert_eq!([false, true].map(|commit| violations(deposed_first.clone(), commit)), [0, 1]);
+}
+
+#[test]
+fn a_late_acknowledged_marker_is_compared_with_the_transaction_at_the_time_of_its_write() {
+    let state = |state| transaction("transfer", 50, 0, state, &[1]);
+    let open = vec![state(TransactionState::Ongoing), stamped(8, stamp(50, 0, Some(4)), true), deposed()];
+    let decided = vec![state(TransactionState::PrepareCommit)];
+    let complete = vec![marker(10, 6, true), state(TransactionState::CompleteCommit)];
+    let late = vec![state(TransactionState::Ongoing), acknowledged_late(9)];
+
+    let right = [open.clone(), decided.clone(), marked(9, true), complete.clone(), late.clone()];
+    assert_eq!(marker_findings(2, &right.concat()), (0, 0), "the next transaction has begun since");
+    let aborted = [open, marked(9, false), decided, complete, late];
+    assert_eq!(marker_findings(2, &aborted.concat()), (1, 0), "it turns a commit into an abort");
+}
+
+#[test]
+fn a_late_acknowledged_marker_may_repeat_a_decision_if_it_ends_no_data() {
+    let state = |state| transaction("transfer", 50, 0, state, &[1]);
+    let begin = vec![state(TransactionState::Ongoing), deposed()];
+    let end = vec![state(TransactionState::PrepareAbort), marker(9, 6, false), acknowledged_late(8)];
+    assert_eq!(marker_findings(2, &[begin, marked(8, true), end].concat()), (0, 0));
+}
+
+#[test]
+fn a_late_acknowledged_copy_may_end_the_next_transaction_only_before_transaction_version_2() {
+    let state = |state| transaction("transfer", 50, 0, state, &[1]);
+    let request = checker::MarkerRequest {
+        to: broker_types::NodeId(2),
+        partition: partition(1),
+        producer: broker_types::ProducerId(50),
+        producer_epoch: broker_types::ProducerEpoch(0),
+        coordinator_epoch: LeaderEpoch(6),
+        commit: true,
+    };
+    let sent = Event::Grants(3, 0, checker::Grant::Decision(request));
+    let begin = vec![sent, state(TransactionState::Ongoing), deposed(), stamped(8, stamp(50, 0, Some(4)), true)];
+    let end = vec![state(TransactionState::PrepareAbort), marker(10, 6, false), acknowledged_late(9)];
+    let events = [begin, marked(9, true), end].concat();
+    assert_eq!([1, 2].map(|version| marker_findings(version, &events)), [(0, 1), (1, 0)]);
+}
+
+#[test]
+fn the_coordinator_epoch_of_a_late_acknowledged_marker_is_compared_with_the_next_marker_in_the_log() {
+    let decided = [7, 8].map(|epoch| {
+        let decision = fact_in(epoch, transaction("transfer", 50, 0, TransactionState::PrepareAbort, &[1]));
+        Says(1, 0, restored(CoordinatorKind::Transaction, epoch, 0, &[decision]))
+    });
+    let violations = |next_epoch: i32| {
+        let stale = [deposed(), stamped(8, stamp(50, 0, None), true), marker(8, 7, false)];
+        let later = [marker(9, next_epoch, false), marker(10, 8, false), acknowledged_late(8)];
+        marker_findings(2, &[&decided[..], &stale, &later].concat()).0
+    };
+    assert_eq!([6, 7].map(violations), [1, 0]);
+}
+
 #[test]
 fn a_late_marker_that_ends_the_next_transaction_is_found() {
     let mut late = transactions();

@@ -13,12 +13,23 @@ use crate::steps::replication::replica_set::ReplicaSet;
 use broker_types::lean::LeanMap;
 use broker_types::observation::{Acknowledged, Appended, HighWatermark, TransactionChanged, TransactionMarker};
 use broker_types::{NodeId, Offset, ProducerId, TopicIdPartition, TransactionalId};
-use markers::Markers;
+use markers::{Circumstances, Markers};
 use sequences::Sequences;
 use states::States;
 
 /// One producer in one partition.
 type Key = (TopicIdPartition, ProducerId);
+
+/// The control batch of a deposed leader.
+#[derive(Clone, Copy, Debug)]
+struct StaleMarker {
+    /// The successor had written nothing yet, so it can have copied this batch.
+    precedes_successor: bool,
+    /// `None` until it is reported.
+    marker: Option<TransactionMarker>,
+    /// Only for a marker that precedes the successor and ends data.
+    circumstances: Option<Circumstances>,
+}
 
 /// All producers and their transactions.
 #[derive(Clone, Debug, Default)]
@@ -28,7 +39,7 @@ pub(crate) struct Transactions {
     states: States,
     /// The markers of leaders that were deposed. They will be truncated, and the next leader may write one at the same offset, unless the
     /// former leader still acknowledges them: then the next one has them, too.
-    stale_markers: LeanMap<(NodeId, TopicIdPartition, Offset), Option<TransactionMarker>>,
+    stale_markers: LeanMap<(NodeId, TopicIdPartition, Offset), StaleMarker>,
 }
 
 impl Transactions {
@@ -44,9 +55,13 @@ impl Transactions {
         let Some(producer) = batch.producer else { return };
         let sequences = self.sequences.entry(batch.partition).or_default();
         sequences.appended(source, out, set, batch, producer);
-        if sequences.is_deposed(batch.leader_epoch) || set.is_replaced(source.node, batch.leader_epoch) {
+        let precedes_successor = !sequences.is_deposed(batch.leader_epoch);
+        if !precedes_successor || set.is_replaced(source.node, batch.leader_epoch) {
             if batch.is_control {
-                self.stale_markers.insert((source.node, batch.partition, batch.base), None);
+                let stale = StaleMarker { precedes_successor, marker: None, circumstances: None };
+                self.stale_markers.insert((source.node, batch.partition, batch.base), stale);
+            } else if batch.is_transactional {
+                self.markers.stale_data_appended(source, batch, producer);
             }
         } else if !batch.is_control {
             self.markers.data_appended(source, out, batch, producer, &self.states, losses);
@@ -94,7 +109,12 @@ impl Transactions {
         losses: &CoordinatorLosses,
     ) {
         match self.stale_markers.get_mut(&(source.node, fact.partition, fact.offset)) {
-            Some(stale) => *stale = Some(*fact),
+            Some(stale) => {
+                stale.marker = Some(*fact);
+                if stale.precedes_successor {
+                    stale.circumstances = self.markers.stale_marker_written(source, fact, &self.states);
+                }
+            }
             None => self.markers.marker_written(source, out, fact, &self.states, losses),
         }
     }
@@ -108,9 +128,11 @@ impl Transactions {
         losses: &CoordinatorLosses,
     ) {
         let key = |offset| (source.node, fact.partition, offset);
-        for (_, marker) in self.stale_markers.drain(key(Offset::ZERO)..key(fact.high_watermark)) {
+        for (_, StaleMarker { marker, circumstances, .. }) in
+            self.stale_markers.drain(key(Offset::ZERO)..key(fact.high_watermark))
+        {
             if let Some(marker) = marker {
-                self.markers.marker_kept(source, out, &marker, &self.states, losses);
+                self.markers.marker_kept(source, out, (&marker, circumstances), &self.states, losses);
             }
         }
     }
@@ -121,6 +143,7 @@ impl Transactions {
             self.markers.forget_from(partition, lost);
         }
         self.stale_markers.retain(|key, _| (key.0, key.1) != (node, partition));
+        self.markers.forget_stale_data(node, partition);
     }
 
     /// A leader acknowledged everything up to `fact.last`.
@@ -132,8 +155,8 @@ impl Transactions {
         losses: &CoordinatorLosses,
     ) {
         let key = (source.node, fact.partition, fact.last);
-        if let Some(Some(marker)) = self.stale_markers.remove(&key) {
-            self.markers.marker_kept(source, out, &marker, &self.states, losses);
+        if let Some(StaleMarker { marker: Some(marker), circumstances, .. }) = self.stale_markers.remove(&key) {
+            self.markers.marker_kept(source, out, (&marker, circumstances), &self.states, losses);
         }
     }
 }
