@@ -103,6 +103,12 @@ impl Registrations {
         self.all.get(&(partition, epoch))
     }
 
+    /// The latest registration with this leader, also of a deleted topic.
+    pub(crate) fn last_led_by(&self, partition: TopicIdPartition, leader: NodeId) -> Option<&Registration> {
+        let all = self.all.range((partition, PartitionEpoch(0))..=(partition, PartitionEpoch(i32::MAX)));
+        all.rev().map(|(_, registration)| registration).find(|registration| registration.leader == Some(leader))
+    }
+
     /// Those of one leader epoch, the latest first.
     pub(crate) fn of_epoch(
         &self,

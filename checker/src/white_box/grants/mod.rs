@@ -5,6 +5,7 @@
 
 mod controller;
 mod coordinators;
+mod deleted;
 mod replicas;
 
 use super::WhiteBox;
@@ -35,6 +36,8 @@ pub(super) struct Past {
     producer_ids: Vec<Range<i64>>,
     /// Where a leader has appended the markers (`true`) and the other transactional batches of a producer.
     batches: LeanMap<(NodeId, TopicIdPartition, ProducerId, bool), Recent<Offset>>,
+    /// See [`WhiteBox::deleted_log_reached`].
+    deleted_ends: LeanMap<TopicIdPartition, LeanMap<NodeId, Offset>>,
 }
 
 impl WhiteBox {
@@ -64,6 +67,13 @@ impl WhiteBox {
     fn check_grant(&mut self, call: Call, grant: &Grant) -> (Checked, Option<TopicIdPartition>) {
         let metadata = Some(TopicIdPartition::METADATA);
         match *grant {
+            Grant::Position { partition, end, .. } if self.past.deleted_ends.contains_key(&partition) => {
+                (self.check_deleted_position(call.broker, partition, end), Some(partition))
+            }
+            Grant::Write { partition, base, is_committed } if self.past.deleted_ends.contains_key(&partition) => {
+                (self.check_deleted_write(call.broker, partition, base, is_committed), Some(partition))
+            }
+
             Grant::Position { partition, to, leader_epoch, end, synced } => {
                 (self.check_position(call.broker, partition, (to, leader_epoch), end, synced), Some(partition))
             }

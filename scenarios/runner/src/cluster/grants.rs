@@ -32,19 +32,12 @@ pub(super) struct Grants {
     shared: Arc<Shared>,
     nodes: Vec<(HostId, NodeId)>,
     voters: Vec<NodeId>,
-    is_derived: bool,
 }
 
 impl Grants {
     pub(super) fn of(cluster: &Cluster) -> Self {
         let nodes = cluster.hosts.iter().map(|(node, host)| (*host, *node)).collect();
-        Grants {
-            world: cluster.world.clone(),
-            shared: cluster.shared.clone(),
-            nodes,
-            voters: cluster.voters.clone(),
-            is_derived: cluster.inbox.is_some(),
-        }
+        Grants { world: cluster.world.clone(), shared: cluster.shared.clone(), nodes, voters: cluster.voters.clone() }
     }
 
     fn node_on(&self, host: HostId) -> Option<NodeId> {
@@ -81,10 +74,6 @@ impl Grants {
             Uuid::ZERO => self.shared.view(|view| {
                 view.topic_id(name).filter(|_| view.names.values().filter(|other| *other == name).count() == 1)
             }),
-            // No facts are derived from the files of a deleted topic, although its nodes go on until they hear of it.
-            id if self.is_derived && id != Uuid::METADATA_TOPIC => {
-                self.shared.view(|view| view.topic_id(view.names.get(&id)?).filter(|current| *current == id))
-            }
             id => Some(id),
         }
     }

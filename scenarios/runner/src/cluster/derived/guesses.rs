@@ -3,8 +3,8 @@
 use super::Deriver;
 use super::coordinators::kind_of;
 use super::replicas::{Key, Replica, Role, is_pruned};
-use crate::cluster::log_dir;
 use crate::cluster::probes::Probe;
+use crate::cluster::{log_dir, metadata_disks};
 use broker_core::metadata::LOST_DIRECTORY;
 use broker_types::lean::LeanSort;
 use broker_types::observation::{DirectoryOffline, HighWatermark, IsrCommitted, IsrProposed, PartitionChanged};
@@ -19,10 +19,7 @@ impl Deriver {
         if self.has(Probe::Watermark) {
             return;
         }
-        // A leader that was elected again can commit with its new ISR before its files show that epoch.
-        if self.waits_for_isr(key, to) {
-            self.lead_next_epoch(key);
-        }
+        self.lead_epoch_that_commits(key, to);
 
         let replica = self.replica(key);
         let (partition, log_end) = (replica.partition, replica.end);
@@ -36,6 +33,36 @@ impl Deriver {
         if high_watermark > replica.high_watermark {
             self.set_high_watermark(key, HighWatermark { partition, leader_epoch, high_watermark, log_end, role });
         }
+    }
+
+    /// A leader that was elected again can commit up to `end` with its new ISR before its files show that epoch. It cannot act on an
+    /// election that it has not fetched, so such a commit is judged by the ISR of the epoch that it knows.
+    fn lead_epoch_that_commits(&mut self, key: &Key, end: Offset) {
+        let Replica { partition, role: Role::Leader(known), .. } = self.replicas[key] else { return };
+        if self.has(Probe::Isr) || !self.waits_for_isr(key, end) {
+            return;
+        }
+
+        let fetched = self.fetched_metadata_end(key.0);
+        for epoch in self.elections_after(key, known).collect::<Vec<_>>() {
+            if self.elections[&(partition, epoch)].metadata_offset < fetched && self.waits_for_isr(key, end) {
+                self.lead(key.0, partition, epoch);
+            }
+        }
+    }
+
+    /// Where the metadata in the log and the snapshots of a node ends.
+    fn fetched_metadata_end(&self, node: NodeId) -> Offset {
+        let log = self.replicas.get(&self.key(node, TopicIdPartition::METADATA)).map(|replica| replica.log.end());
+        let snapshot = metadata_disks::newest(&self.world, self.hosts[&node], ".checkpoint", i64::MAX).map(Offset);
+        log.max(snapshot).unwrap_or_default()
+    }
+
+    /// The epochs after `known` for which this replica was elected, in ascending order.
+    fn elections_after(&self, key: &Key, known: LeaderEpoch) -> impl Iterator<Item = LeaderEpoch> {
+        let (node, partition) = (key.0, self.replicas[key].partition);
+        let later = self.elected.range((partition, known.next())..).take_while(move |((id, _), _)| *id == partition);
+        later.filter(move |(_, elected)| **elected == node).map(|((_, epoch), _)| *epoch)
     }
 
     /// Whether this replica leads, and a follower in its ISR has never had the records below `end`.
@@ -169,16 +196,13 @@ impl Deriver {
         Some(())
     }
 
-    /// A replica has begun to lead in the next epoch for which it was elected.
+    /// A follower has begun to lead in the next epoch for which it was elected.
     pub(super) fn lead_next_epoch(&mut self, key: &Key) -> Option<()> {
         if self.has(Probe::Isr) {
             return None;
         }
-        let replica = &self.replicas[key];
-        let (Role::Follower(known) | Role::Leader(known)) = replica.role else { return None };
-        let partition = replica.partition;
-        let mut later = self.elected.range((partition, known.next())..).take_while(|((id, _), _)| *id == partition);
-        let (&(_, epoch), _) = later.find(|(_, elected)| **elected == key.0)?;
+        let Replica { partition, role: Role::Follower(followed), .. } = self.replicas[key] else { return None };
+        let epoch = self.elections_after(key, followed).next()?;
         self.lead(key.0, partition, epoch)
     }
 

@@ -134,7 +134,7 @@ impl Deriver {
         None
     }
 
-    /// A message names a topic or has its id. The files of a deleted topic are not followed, so neither are its messages.
+    /// A message names a topic or has its id. No facts are derived from the messages about a deleted topic.
     fn partition(&self, id: Uuid, name: &str, partition: i32) -> Option<TopicIdPartition> {
         let topic = match id {
             Uuid::ZERO if name == TopicName::METADATA => Uuid::METADATA_TOPIC,
@@ -175,6 +175,8 @@ impl Deriver {
         for (topic, one) in request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
         {
             let Some(partition) = self.partition(from_uuid(topic.topic_id), &topic.topic, one.partition) else {
+                let deleted = TopicIdPartition { topic: from_uuid(topic.topic_id), partition: one.partition };
+                self.deleted_log_starts(node, deleted, Offset(one.log_start_offset));
                 continue;
             };
             let Some(key) = self.used(node, partition) else { continue };
@@ -239,7 +241,7 @@ impl Deriver {
                 let Some(key) = self.used(node, partition) else { continue };
                 // Only a leader answers a replica, or has a higher watermark than all others. Its files can show that later.
                 let is_ahead = self.committed.get(&partition).is_some_and(|known| known.0 < one.high_watermark);
-                if matches!(self.replica(&key).role, Role::Follower(_)) && (is_from_replica(request) || is_ahead) {
+                if is_from_replica(request) || is_ahead {
                     self.lead_next_epoch(&key);
                 }
                 // A follower that serves consumers has its high watermark from a message of its leader.
@@ -307,7 +309,7 @@ impl Deriver {
                 let leading = self.partition(topic.topic, "", one.partition).and_then(|id| self.leading(node, id));
                 if let Some(((key, _), last)) = leading.zip(one.acquired.iter().map(|records| records.last).max()) {
                     self.raise_high_watermark(&key, last + 1);
-                    self.served(&key, last + 1);
+                    self.served(&key, &one.acquired, &one.records);
                 }
             }
         }

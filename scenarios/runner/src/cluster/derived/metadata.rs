@@ -1,8 +1,8 @@
 //! What the committed records of the metadata log change.
 
-use super::Deriver;
 use super::log_files::BATCH_BYTES;
 use super::replicas::Key;
+use super::{Deriver, Election};
 
 use crate::cluster::probes::Probe;
 use broker_core::coordinator::Batch;
@@ -129,7 +129,7 @@ impl Deriver {
         Some(())
     }
 
-    fn replay_batch(&mut self, node: NodeId, batch: &RecordBatch) -> Result<(), Box<dyn Error>> {
+    pub(super) fn replay_batch(&mut self, node: NodeId, batch: &RecordBatch) -> Result<(), Box<dyn Error>> {
         let (summary, mut changes) = (batch.summary(), Vec::new());
         let (base, epoch) = (summary.base_offset, summary.leader_epoch.unwrap_or_default());
         if base != self.replayed {
@@ -150,6 +150,9 @@ impl Deriver {
                     }
                     MetadataRecord::PartitionChange(change) => {
                         self.directories_lost(change);
+                    }
+                    MetadataRecord::RemoveTopic(removed) => {
+                        self.topic_deleted(removed.topic);
                     }
                     _ => {}
                 }
@@ -187,11 +190,14 @@ impl Deriver {
                 self.note_sign(super::signs::UNEVEN_REPLICAS, node, fact.partition);
             }
             self.infer_own_proposal(epoch, fact);
-            let was_elected = self.epochs.insert(fact.partition, fact.leader_epoch) == Some(fact.leader_epoch);
-            self.elected.extend(
-                fact.leader.filter(|_| !was_elected).map(|leader| ((fact.partition, fact.leader_epoch), leader)),
-            );
             let (partition, leader_epoch, partition_epoch) = (fact.partition, fact.leader_epoch, fact.partition_epoch);
+            if let Some(election) = self.elections.get_mut(&(partition, leader_epoch)) {
+                election.isr.clone_from(&fact.isr);
+            } else {
+                self.elections
+                    .insert((partition, leader_epoch), Election { metadata_offset: base, isr: fact.isr.clone() });
+                self.elected.extend(fact.leader.map(|leader| ((partition, leader_epoch), leader)));
+            }
             changed
                 .push((fact.leader, IsrCommitted { partition, leader_epoch, partition_epoch, isr: fact.isr.clone() }));
         }

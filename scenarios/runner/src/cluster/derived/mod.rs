@@ -5,6 +5,7 @@
 
 mod coordinator_log;
 mod coordinators;
+mod deleted;
 mod guesses;
 mod log_files;
 mod messages;
@@ -14,6 +15,8 @@ mod quorum;
 mod replicas;
 pub mod signs;
 mod supported;
+#[cfg(test)]
+mod tests;
 mod unseen;
 
 pub(super) use messages::is_evidence;
@@ -99,6 +102,14 @@ struct Process {
     failed_directories: LeanSet<u32>,
 }
 
+/// One leader epoch of a partition, as the metadata log has committed it.
+struct Election {
+    /// The first offset of the batch that began the epoch.
+    metadata_offset: Offset,
+    /// The last ISR of the epoch.
+    isr: Box<[NodeId]>,
+}
+
 struct Deriver {
     world: World,
     shared: Arc<Shared>,
@@ -108,6 +119,8 @@ struct Deriver {
     processes: LeanMap<NodeId, Process>,
     /// By the name of their folder.
     replicas: LeanMap<(NodeId, String), Replica>,
+    /// The logs of deleted topics, by the name of their folder.
+    deleted: LeanMap<(NodeId, String), Vec<deleted::DeletedLog>>,
     /// The committed metadata, and where it ends in the log.
     image: MetadataImage,
     replayed: Offset,
@@ -118,8 +131,7 @@ struct Deriver {
     quorum_leaders: LeanSet<(LeaderEpoch, NodeId)>,
     /// The highest high watermark that each partition has shown.
     committed: BTreeMap<TopicIdPartition, Offset>,
-    /// The newest leader epoch of each partition.
-    epochs: LeanMap<TopicIdPartition, LeaderEpoch>,
+    elections: LeanMap<(TopicIdPartition, LeaderEpoch), Election>,
     /// The registered leader of each epoch, until it has begun to lead.
     elected: LeanMap<(TopicIdPartition, LeaderEpoch), NodeId>,
     /// The high watermarks in the last response to a follower. Its next request shows that it has taken them over.
@@ -137,44 +149,53 @@ pub(crate) fn watch(
         let inbox = inbox.clone();
         cluster.world.on_disk_change(host, move |path| inbox.post(Note::Path(node, path.to_string_lossy().into())));
     }
-    let mut deriver = Deriver {
-        world: cluster.world.clone(),
-        shared: cluster.shared.clone(),
-        hosts: cluster.hosts.clone(),
-        voters: cluster.voters.iter().map(|node| (*node, cluster.hosts[node])).collect(),
-        log_dirs: file.log_dirs,
-        processes: LeanMap::new(),
-        replicas: LeanMap::new(),
-        image: MetadataImage::new(),
-        replayed: Offset::ZERO,
-        had_retention: LeanSet::new(),
-        raised_minimums: LeanMap::new(),
-        quorum_leaders: LeanSet::new(),
-        committed: BTreeMap::new(),
-        epochs: LeanMap::new(),
-        elected: LeanMap::new(),
-        sent_watermarks: LeanMap::new(),
-        coordinators: coordinators::Coordinators::default(),
-    };
+    let mut deriver = Deriver::new(cluster, file.log_dirs);
     let grants = Grants::of(cluster);
     async move {
         loop {
             for note in inbox.take().await {
-                match note {
-                    Note::Path(node, path) => _ = deriver.path_changed(node, &path),
-                    Note::Message(message) => {
-                        deriver.message_sent(&message);
-                        grants.check(&message);
-                    }
-                    Note::Probe(node, line) => deriver.probe_reported(node, &line),
-                    Note::Closed(connection) => drop(deriver.sent_watermarks.remove(&connection)),
-                }
+                deriver.read_note(note, &grants);
             }
         }
     }
 }
 
 impl Deriver {
+    fn new(cluster: &Cluster, log_dirs: u32) -> Self {
+        Deriver {
+            world: cluster.world.clone(),
+            shared: cluster.shared.clone(),
+            hosts: cluster.hosts.clone(),
+            voters: cluster.voters.iter().map(|node| (*node, cluster.hosts[node])).collect(),
+            log_dirs,
+            processes: LeanMap::new(),
+            replicas: LeanMap::new(),
+            deleted: LeanMap::new(),
+            image: MetadataImage::new(),
+            replayed: Offset::ZERO,
+            had_retention: LeanSet::new(),
+            raised_minimums: LeanMap::new(),
+            quorum_leaders: LeanSet::new(),
+            committed: BTreeMap::new(),
+            elections: LeanMap::new(),
+            elected: LeanMap::new(),
+            sent_watermarks: LeanMap::new(),
+            coordinators: coordinators::Coordinators::default(),
+        }
+    }
+
+    fn read_note(&mut self, note: Note, grants: &Grants) {
+        match note {
+            Note::Path(node, path) => _ = self.path_changed(node, &path),
+            Note::Message(message) => {
+                self.message_sent(&message);
+                grants.check(&message);
+            }
+            Note::Probe(node, line) => self.probe_reported(node, &line),
+            Note::Closed(connection) => drop(self.sent_watermarks.remove(&connection)),
+        }
+    }
+
     fn has(&self, probe: Probe) -> bool {
         self.shared.behavior().has(probe)
     }

@@ -14,7 +14,9 @@ use broker_types::observation::{
 use broker_types::{
     CoordinatorKind, LeaderEpoch, NodeId, Offset, ProducerStamp, ReplicaRole, TopicIdPartition, TopicName, Uuid,
 };
-use broker_wire::record_batch::RecordBatch;
+use broker_wire::messages::share::AcquiredRecords;
+use broker_wire::record_batch::{RecordBatch, split_fetched_batches};
+use bytes::Bytes;
 use std::collections::BTreeSet;
 
 use sim::DiskSnapshot;
@@ -93,6 +95,10 @@ impl Folder {
     pub(super) fn text(&self, name: &str) -> Option<String> {
         Some(String::from_utf8_lossy(&self.disk.read(&format!("{}{name}", self.path))?).into_owned())
     }
+
+    pub(super) fn topic_id(&self) -> Option<Uuid> {
+        Uuid::parse(self.text("partition.metadata")?.split_once("topic_id:")?.1.trim())
+    }
 }
 
 /// The share coordinator deletes its own records, by no request that passes the network.
@@ -112,7 +118,7 @@ impl Deriver {
         }
     }
 
-    fn folder(&self, (node, name): &Key) -> Option<Folder> {
+    pub(super) fn folder(&self, (node, name): &Key) -> Option<Folder> {
         (1..=self.log_dirs).find_map(|directory| {
             let path = format!("{}/{name}/", log_dir(directory));
             Some(Folder { disk: self.world.folder_snapshot(self.hosts[node], &path)?, path, directory })
@@ -129,10 +135,8 @@ impl Deriver {
                 topic: self.shared.view(|view| view.topic_id(topic))?,
                 partition: index.parse().ok()?,
             };
-            let written =
-                folder.text("partition.metadata").and_then(|text| Uuid::parse(text.split_once("topic_id:")?.1.trim()));
             let known = self.replicas.get(key).map(|known| known.partition.topic);
-            Some(current).filter(|_| written.or(known).is_none_or(|id| id == current.topic))?
+            Some(current).filter(|_| folder.topic_id().or(known).is_none_or(|id| id == current.topic))?
         };
         if self.replicas.get(key).is_none_or(|known| known.partition != partition) {
             self.replicas.insert(key.clone(), Replica::new(partition));
@@ -141,9 +145,14 @@ impl Deriver {
     }
 
     pub(super) fn path_changed(&mut self, node: NodeId, path: &str) -> Option<()> {
-        self.process(node)?;
+        let is_running = self.process(node).is_some();
         let mut names = path.split('/').skip(2);
         let (key, file) = ((node, names.next()?.to_owned()), names.next().unwrap_or_default());
+        self.read_deleted(&key, file.strip_suffix(".log").is_some());
+        if !is_running {
+            return None;
+        }
+
         // A node may delete the metadata below a snapshot, also inside a segment.
         if let Some(end) = file.strip_suffix(".checkpoint").and_then(|name| name.split_once('-')?.0.parse().ok()) {
             return self.shared.judge(|judge| judge.deletion_requested(TopicIdPartition::METADATA, Offset(end)));
@@ -458,15 +467,35 @@ impl Deriver {
         }
     }
 
-    /// The node has served the records below `end`. They can be from its cleaner's segment, if that still waits for its name.
-    pub(super) fn served(&self, key: &Key, end: Offset) -> Option<()> {
+    /// The node has served these batches for the `acquired` offsets. They can be from its cleaner's file, if that still waits for its
+    /// name. Such a file explains only its own content, and nothing beyond its last batch.
+    pub(super) fn served(&self, key: &Key, acquired: &[AcquiredRecords], records: &Bytes) -> Option<()> {
         let Replica { partition, ref log, cleaner_wrote, .. } = self.replicas[key];
-        let (from, at) = cleaner_wrote.filter(|(base, _)| *base < end)?;
+        let (from, at) = cleaner_wrote?;
         let folder = self.folder(key)?;
-        folder.disk.len(&format!("{}{:020}.log.cleaned", folder.path, from.0))?;
+        let file = folder.disk.read(&format!("{}{:020}.log.cleaned", folder.path, from.0))?;
+        let cleaned = split_fetched_batches(file).ok()?;
+        let cleaned_end = cleaned.last()?.summary().end_offset();
+
+        let is_acquired = |batch: &&RecordBatch| {
+            let (base, end) = (batch.summary().base_offset, batch.summary().end_offset());
+            acquired.iter().any(|records| records.first < end && base <= records.last)
+        };
+        let returned = split_fetched_batches(records.clone()).ok()?;
+        let (inside, outside): (Vec<_>, Vec<_>) = returned
+            .iter()
+            .filter(is_acquired)
+            .partition(|batch| (from..cleaned_end).contains(&batch.summary().base_offset));
+        let expected = cleaned.iter().filter(is_acquired).map(RecordBatch::bytes);
+        let is_from_file = inside.into_iter().map(RecordBatch::bytes).eq(expected);
+        if !is_from_file || !outside.into_iter().all(|batch| log.has(batch)) {
+            return None;
+        }
 
         let active = log.segments.last()?.base;
-        let fact = Cleaned { partition, from, until: end.min(active), active, decided: self.decided(key.0) };
+        let acquired_end = acquired.iter().map(|records| records.last + 1).max().filter(|end| from < *end)?;
+        let until = acquired_end.min(cleaned_end).min(active);
+        let fact = Cleaned { partition, from, until, active, decided: self.decided(key.0) };
         self.shared.judge(|judge| judge.cleaned_since(at, key.0, &fact))
     }
 
@@ -532,9 +561,7 @@ impl Deriver {
         let replica = self.replica(key);
         (replica.role, replica.epoch_start) = (Role::Leader(leader_epoch), start);
         replica.copied.clear();
-        // If it has a successor already, the ISR of its own epoch is not known any more.
-        let registration = self.image.partition(partition).filter(|known| known.leader_epoch == leader_epoch);
-        let registered = registration.map_or(vec![key.0], |known| known.isr.clone()).into();
+        let registered = self.elections[&(partition, leader_epoch)].isr.clone();
         let isr = self.probed(key).led.clone().map_or(registered, |led| led.isr);
         self.replica(key).isr = isr.to_vec();
         self.report(key.0, BecameLeader { partition, leader_epoch, start, isr });
