@@ -1,37 +1,18 @@
 //! Recognizes files that are likely to have a secret.
 
 use regex_lite::Regex;
+use scenarios_program::secrets::{self, Password};
 use std::path::Path;
 use std::sync::LazyLock;
 
 /// Of a text, this many bytes are searched.
 const SEARCHED_BYTES: usize = 1 << 20;
-/// The end of the name of a setting, and what follows it up to the value.
-const SETTING: &str = concat!(
-    r"(?im)^[^#\n]*(password|passwd|passphrase|[_.-](pass|pwd)|secret|token|(api|access|account|secret|private)[_.-]?key|",
-    r#"user[._]info|authorization|"auth|_auth)["']?[ \t]*[=:>][ \t]*"#
-);
-/// A password as an attribute of XML, as the default of a variable, of a user in a JAAS file, and the tokens of common services.
-const OTHER_FORMS: &str = concat!(
-    r#"(password|secret|token|key)["']\s+value\s*=\s*["'][^"'$#{]{3}|"#,
-    r#"(env|get|property)\(["'][\w.]*(pass|password|secret|token|api_key)["']\s*,\s*["'][^"']{3}|"#,
-    r#"\$\{[\w.]*(pass|password|secret|token):-?[^}?$]{3}|(LoginModule.*\s|^\s*)user_\w+="[^"]+"\s*(;|user_)|"#,
-    r"\b(?-i:AKIA[A-Z0-9]{16}|gh[pos]_\w{30}|glpat-[\w-]{20}|xox[bp]-\d{8})"
-);
-/// A line without any of these matches no pattern, and the patterns are slow.
-const WORDS: [&str; 15] = [
-    "pass", "pwd", "secret", "token", "key", "user_", "user.", "auth", "://", "akia", "ghp_", "gho_", "ghs_", "glpat",
-    "xox",
-];
 
 struct Patterns {
     path: Regex,
     name: Regex,
     code: Regex,
     library: Regex,
-    key: Regex,
-    quoted: Regex,
-    bare: Regex,
 }
 
 static PATTERNS: LazyLock<Patterns> = LazyLock::new(|| {
@@ -45,11 +26,6 @@ static PATTERNS: LazyLock<Patterns> = LazyLock::new(|| {
         name: pattern(r"(?i)/secrets?/[^/]*$|(secret|credential|password|token|api[_-]?key)s?([._-][^/]*)?$"),
         code: pattern(r"\.(pyc?|[cm]?js|ts|rb|java|class|jar|so|dll|beam)$"),
         library: pattern(r"^/(usr/)?(lib|share)|^/etc/(java-|ssl/openssl)|/conf/security/|/(node_modules|gems)/"),
-        key: pattern(r"PRIVATE KEY( BLOCK)?-----(\s|\\n|\\)+[\w+/-]{8}"),
-        quoted: pattern(&format!(
-            r#"{SETTING}["'][^"'\s$%{{<][^"'\n]{{2,}}["']|://[^/:@\s]*:[^/@\s$%{{<]+@|[ ;?&]password=[\w-]+[ ;&"']|{OTHER_FORMS}"#
-        )),
-        bare: pattern(&format!(r#"{SETTING}[^"'\s$%{{<]{{3}}"#)),
     }
 });
 
@@ -69,22 +45,26 @@ pub fn suspicion(path: &Path, bytes: &[u8]) -> Option<&'static str> {
 
     let start = &bytes[..bytes.len().min(SEARCHED_BYTES)];
     let text = (!(start.contains(&0) || is_library && is_code)).then(|| String::from_utf8_lossy(start))?;
-    if text.contains("PRIVATE KEY") && patterns.key.is_match(&text) {
+    if secrets::has_private_key(&text) {
         return Some("it has a private key");
     }
     if is_library {
         return None;
     }
-    if scenarios_program::secrets::known().are_in(start) {
+    if secrets::known().are_in(start) {
         return Some("it has the value of a secret variable");
     }
 
-    let mut lines = text.lines().filter(|line| {
-        let lower = line.to_ascii_lowercase();
-        WORDS.iter().any(|word| lower.contains(word))
-    });
-    let has_password = lines.any(|line| patterns.quoted.is_match(line) || !is_code && patterns.bare.is_match(line));
-    has_password.then_some("it seems to have a password")
+    let has_password = |line| secrets::passwords_in(line).iter().any(|found| is_literal(found, line, is_code));
+    text.lines().any(has_password).then_some("it seems to have a password")
+}
+
+/// Unlike a variable, a file also has examples in comments, placeholders, and code that only handles a password.
+fn is_literal(password: &Password<'_>, line: &str, is_code: bool) -> bool {
+    let is_in_comment = password.setting_at.is_some_and(|at| line[..at].contains('#'));
+    let is_placeholder = password.text.len() < 3 || password.text.starts_with(['$', '%', '{', '<', ' ']);
+    let is_expression = is_code && password.is_bare;
+    !is_in_comment && !is_placeholder && !is_expression
 }
 
 #[cfg(test)]
@@ -115,6 +95,36 @@ mod tests {
             ("/usr/lib/python3.11/secrets.py", "password = 'example'", false),
         ] {
             assert_eq!(suspicion(path.as_ref(), text.as_bytes()).is_some(), is_secret, "{path}: {text}");
+        }
+    }
+
+    #[test]
+    fn each_form_is_found_both_in_a_file_and_in_a_variable() {
+        for text in [
+            r#"{"user":"ann","password":"MADEUP12"}"#,
+            r#"{"config":"{\"apiKey\":\"MADEUP12\"}"}"#,
+            "db:\n  passphrase: MADEUP12\n  user: ann",
+            "-Xmx1g -Ddb.passwd=MADEUP12 -Da=b",
+            "Server=db;Pwd=MADEUP12;Encrypt=yes",
+            "Endpoint=sb://bus/;SharedAccessKey=MADEUP12",
+            "jdbc:postgresql://db/shop?key=1&password=MADEUP12&ssl=true",
+            "Authorization: Bearer MADEUP12",
+            "<password>MADEUP12</password>",
+            r#"<property name="secret" value="MADEUP12"/>"#,
+            "${DB_PASSWORD:-MADEUP12}",
+            r#"PlainLoginModule required user_ann="other" user_bob="MADEUP12";"#,
+            "redis://:MADEUP12@cache",
+        ] {
+            assert!(suspicion("/app/settings".as_ref(), text.as_bytes()).is_some(), "{text}");
+            assert!(secrets::is_secret("SETTINGS", text), "{text}");
+            assert!(secrets::passwords_in(text).iter().any(|password| password.text == "MADEUP12"), "{text}");
+        }
+
+        for text in
+            [r#"{"passenger":"ann","key":"order-1","secret":false}"#, "compass=north", "ssl.client.auth=required"]
+        {
+            assert_eq!(suspicion("/app/settings".as_ref(), text.as_bytes()), None, "{text}");
+            assert!(!secrets::is_secret("SETTINGS", text), "{text}");
         }
     }
 }

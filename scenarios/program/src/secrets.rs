@@ -3,14 +3,15 @@
 //! The output of a program loses each of them. Everything else that we print or write loses those that are *distinctive*, because a
 //! password such as `pass` or `orders` is also a word of our JSON or the name of a topic.
 
+mod forms;
+mod names;
+
+pub use forms::{Password, has_private_key, passwords_in};
+
 use std::borrow::Cow;
 use std::path::Path;
 use std::sync::{LazyLock, PoisonError, RwLock, RwLockReadGuard};
 
-/// A variable with one of these in its name is taken for a secret.
-const NAMES: [&str; 8] = ["PASS", "PWD", "SECRET", "TOKEN", "KEY", "CREDENTIAL", "USER_INFO", "AUTHORIZATION"];
-/// In the value of any variable, a secret follows each of these.
-const SETTINGS: [&str; 6] = ["password=", "pwd=", "secret=", "token=", "accesskey=", "accountkey="];
 /// A shorter value would be found in ordinary words and numbers.
 const SHORTEST: usize = 4;
 const SHORTEST_DISTINCTIVE: usize = 6;
@@ -51,28 +52,10 @@ pub fn is_secret(name: &str, value: &str) -> bool {
     // `PWD` and `KEY_FILE` name a file, and `USE_PASSWORD` is a switch.
     let is_harmless = || {
         ["PWD", "OLDPWD"].contains(&name)
-            || ["", "true", "false"].contains(&&*value.to_lowercase())
+            || forms::is_switch(value)
             || value.starts_with('/') && Path::new(value).exists()
     };
-    NAMES.iter().any(|part| name.to_uppercase().contains(part)) && !is_harmless() || !passwords_in(value).is_empty()
-}
-
-/// Those in URLs, in connection strings and in JAAS settings.
-fn passwords_in(value: &str) -> Vec<&str> {
-    let logins = value.split("://").skip(1).filter_map(|rest| Some(rest.split(['/', ' ']).next()?.rsplit_once('@')?.0));
-    // A long name without a password is a token.
-    let of_urls = logins.filter_map(|login| {
-        login.split_once(':').map(|(_, password)| password).or((login.len() >= LONG).then_some(login))
-    });
-
-    let lower = value.to_ascii_lowercase();
-    let starts =
-        SETTINGS.iter().flat_map(|setting| lower.match_indices(setting)).map(|(at, setting)| at + setting.len());
-    let of_settings = starts.filter_map(|start| match value[start..].chars().next()? {
-        quote @ ('"' | '\'') => value[start + 1..].split(quote).next(),
-        _ => value[start..].split([' ', ';', '&', '"', '\'']).next(),
-    });
-    of_urls.chain(of_settings).filter(|password| !password.is_empty()).collect()
+    names::is_secret_variable(name) && !is_harmless() || has_private_key(value) || !passwords_in(value).is_empty()
 }
 
 /// Our own words, numbers and names have only small letters and digits, in separate parts: `broker-1`, `at_ms`.
@@ -102,7 +85,7 @@ impl Secrets {
         let name = format!("${}", name.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_"));
         // Output is filtered line by line.
         let lines = value.lines().map(str::trim).filter(|line| line.len() >= LONG);
-        let parts = passwords_in(value).into_iter().chain(lines).map(|part| (part, MASK));
+        let parts = passwords_in(value).into_iter().map(|password| password.text).chain(lines).map(|part| (part, MASK));
 
         for (text, replacement) in
             [(value.trim(), name.as_str())].into_iter().chain(parts).filter(|(text, _)| text.len() >= SHORTEST)
@@ -165,6 +148,9 @@ mod tests {
             ("URL", "pg://a:MADEUP30@db/x", "pg://a:MADEUP30@db/x and MADEUP30", "$URL and ***"),
             ("JAAS", "Plain required password=\"made up 1\";", "bad: made up 1", "bad: ***"),
             ("DB_PASS", "a<b\"c'1", r#"a&lt;b&quot;c'1 a<b\"c'1"#, "$DB_PASS $DB_PASS"),
+            ("PASSENGER_TOPIC", "passengers.v1", "passengers.v1", "passengers.v1"),
+            ("PATH", "/opt/token:/usr/bin", "/opt/token:/usr/bin", "/opt/token:/usr/bin"),
+            ("VAULT", "secret:8200", "secret:8200", "secret:8200"),
             ("KEY_FILE", "/usr/bin", "/usr/bin", "/usr/bin"),
             ("ORIGIN", "ssh://git@host/a", "ssh://git@host/a", "ssh://git@host/a"),
         ] {

@@ -51,6 +51,19 @@ fn an_inherited_password_is_in_no_folder_shard_or_bundle_and_the_run_repeats() {
 }
 
 #[test]
+fn a_password_in_json_is_hidden_and_the_name_of_a_topic_is_not() {
+    let Some(user) = crate::guests::user("", "echo $APPLICATION_JSON $PASSENGER_TOPIC; false") else { return };
+    let mut command =
+        user.command("run one.toml --seed 1 --out red --topic passengers.v1:1 -- bash connect.sh sh app.sh");
+    command.env("APPLICATION_JSON", r#"{"password":"MADEUP12"}"#).env("PASSENGER_TOPIC", "passengers.v1");
+    let text = printed(command, 10).concat();
+
+    assert!(!text.contains("MADEUP") && !text.contains("do not publish"), "{text}");
+    assert_eq!(leaks(&user.0.path().join("red")), [""; 0]);
+    assert!(user.read("red/command.log").contains("$APPLICATION_JSON passengers.v1"));
+}
+
+#[test]
 fn a_file_that_a_replay_needs_keeps_its_secret_and_is_named() {
     let Some(user) = crate::guests::user("", "") else { return };
     user.write("input.tsv", "MADEUP30\tvalue\n");
