@@ -22,6 +22,8 @@ pub struct Assumption {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum AssumptionKind {
+    /// The files of `--config` do not show a value of the real cluster.
+    Unknown,
     NotSearched,
     /// The user's file has a key that the real cluster ignores.
     Ignored,

@@ -1,5 +1,6 @@
 //! The command line of `trial`.
 
+mod configs;
 pub(crate) mod cures;
 mod goal;
 mod guests;
@@ -620,9 +621,13 @@ pub struct SettingArgs {
     /// repeated, and wins over --config.
     #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,
+    // This field must come before `config`, which takes the values out of the matches.
+    #[command(flatten)]
+    later_configs: configs::LaterConfigs,
     /// Applies your brokers' settings to all nodes. Reads a server.properties, a Strimzi resource, a Compose file, the
-    /// output of kafka-configs or a broker's log, and lists the keys that are replaced or left out.
-    #[arg(long, value_name = "FILE")]
+    /// output of kafka-configs or a broker's log, and lists the keys that are replaced or left out. Can be repeated, for
+    /// example to add the controllers' file.
+    #[arg(long, value_name = "FILE", action = clap::ArgAction::Append)]
     pub config: Option<PathBuf>,
     /// Refuses a scenario if one run is estimated to need more memory. Default: 4GiB.
     #[arg(long, value_name = "SIZE", env = "TRIAL_MAX_MEMORY")]

@@ -24,7 +24,7 @@ pub struct Overrides {
     topics: Config,
     clients: BTreeMap<String, String>,
     sizes: Vec<Size>,
-    /// All keys of the file that it gives a value of its own.
+    /// All keys to which the files give a value.
     file_keys: Vec<String>,
     has_file: bool,
     assumptions: Vec<Assumption>,
@@ -68,16 +68,13 @@ impl Overrides {
         Ok(())
     }
 
-    /// Adds the keys of an operator's file that have an effect and no value yet. Returns lines that name all keys by
-    /// what happened to them. Values that are left out may be passwords, so they are neither printed nor stored.
-    pub fn add_properties(&mut self, bytes: &[u8]) -> Result<Vec<String>, String> {
-        let mut found = super::operators::read(bytes)?;
-        let properties = found.merged(&|key| is_simulated(key) && !self.nodes.contains_key(key.name))?;
+    /// Adds the keys of a cluster's files that have an effect and no value yet. Each file comes with its name. Returns lines that
+    /// name all keys by what happened to them. Values that are left out may be passwords, so they are neither printed nor stored.
+    pub fn add_files(&mut self, files: &[(&str, &[u8])]) -> Result<Vec<String>, String> {
+        let mut found = super::operators::read_all(files, check_is_for_nodes)?;
+        let merged = found.merged(&|key| is_simulated(key) && !self.nodes.contains_key(key.name))?;
+        let properties = merged.shown;
         let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
-        check_is_for_nodes(&properties)?;
-        if !found.may_be_empty && !properties.keys().any(|name| known(name).is_some()) {
-            return Err("the file has none of Kafka's broker keys".to_owned());
-        }
         let is_open = |name: &&String| known(name).is_some_and(is_simulated) && !self.nodes.contains_key(*name);
         let unresolved: Vec<_> = properties
             .keys()
@@ -94,9 +91,6 @@ impl Overrides {
         self.has_file = true;
         let mut by_outcome: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for (name, text) in &properties {
-            if found.has_defaults && known(name).is_some_and(|key| key.is_default(text)) {
-                continue;
-            }
             self.file_keys.push(name.clone());
             let is_supported = check_value(ConfigScope::Broker, name, text).is_ok();
             let is_structural = SET_AUTOMATICALLY.contains(&name.as_str()) || name == "cluster.id";
@@ -135,6 +129,7 @@ impl Overrides {
             by_outcome.entry(outcome).or_default().push(words::shortened(name));
         }
 
+        self.nodes.extend(merged.assumed.into_iter().map(|(name, text)| (name, typed(&text))));
         // The stored scenario shows the value that matters most, and the swarm's settings are never empty.
         self.nodes.entry("min.insync.replicas".to_owned()).or_insert(ConfigValue::Integer(1));
         found.assumptions.sort();
@@ -315,7 +310,7 @@ mod tests {
                     config = { flush.messages = 1, min.insync.replicas = 3 }";
         let (mut scenario, mut overrides) = (text.parse::<Scenario>().unwrap(), Overrides::default());
         overrides.set("min.insync.replicas = 1").unwrap();
-        overrides.add_properties(b"min.insync.replicas=2\nlog.flush.interval.messages=9").unwrap();
+        overrides.add_files(&[("", b"min.insync.replicas=2\nlog.flush.interval.messages=9")]).unwrap();
         overrides.apply(&mut scenario);
         assert!(!scenario.cluster.config.contains_key("num.partitions"));
         assert_eq!((scenario.topics[0].partitions, scenario.topics[0].replication_factor), (1, 1));
@@ -345,7 +340,7 @@ mod tests {
             ("\u{feff}num.partitions=x", "number"),
             ("num.partitions=${env:N}", "--set"),
         ] {
-            let error = Overrides::default().add_properties(text.as_bytes()).unwrap_err();
+            let error = Overrides::default().add_files(&[("", text.as_bytes())]).unwrap_err();
             assert!(error.contains(cause), "{error}");
         }
     }

@@ -12,6 +12,20 @@ fn an_omitted_or_ignored_minimum_is_one_and_loses_records() {
 }
 
 #[test]
+fn an_unknown_minimum_loses_records_until_the_file_of_the_controllers_shows_it() {
+    let user = User::new();
+    user.write("broker.properties", "process.roles=broker\nmin.insync.replicas=2");
+    user.write("controller.properties", "process.roles=controller\nmin.insync.replicas=2");
+    let run = "run leader-alone --seed 42 --config broker.properties";
+    user.sees(&format!("{run} --no-files"), 0, &["were lost", "Assumed: No file describes a controller"]);
+
+    let both = "--config broker.properties --config controller.properties";
+    let text = user.sees(&format!("{run} --config controller.properties --out out"), 0, &["none was lost", both]);
+    assert!(!text.contains("unknown"), "{text}");
+    user.sees(&format!("{run} --config absent.properties"), 14, &["trial: absent.properties: "]);
+}
+
+#[test]
 fn an_ignored_key_is_in_each_form_of_the_verdict_and_not_in_the_run() {
     let user = User::new();
     for (file, key, phrase) in [

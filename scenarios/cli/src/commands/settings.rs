@@ -30,11 +30,7 @@ impl Settings {
             overrides.set(assignment).map_err(|why| refuse("--set", &[why], USAGE))?;
             flags.extend(["--set".to_owned(), assignment.clone()]);
         }
-        if let Some(path) = &args.config {
-            let name = path.display().to_string();
-            let bytes = read_file(path).map_err(|error| error.to_string());
-            let lines = bytes.and_then(|bytes| overrides.add_properties(&bytes));
-            print("note", &name, &lines.map_err(|why| refuse(&name, &[why], INVALID_FILE))?);
+        for name in add_files(&mut overrides, args)? {
             flags.extend(["--config".to_owned(), if name.starts_with('-') { format!("./{name}") } else { name }]);
         }
         if let Some(limit) = args.max_memory {
@@ -113,6 +109,25 @@ impl Settings {
         let errors = objections(scenario, &shortened, self.max_memory);
         if errors.is_empty() { Ok(()) } else { Err(refuse(named, &errors, INVALID_FILE)) }
     }
+}
+
+/// Reads the files of `--config`, and returns their names.
+fn add_files(overrides: &mut Overrides, args: &SettingArgs) -> Result<Vec<String>, ExitCode> {
+    let mut files = Vec::new();
+    for path in args.configs() {
+        let name = path.display().to_string();
+        let bytes = read_file(path).map_err(|error| refuse(&name, &[error.to_string()], INVALID_FILE))?;
+        files.push((name, bytes));
+    }
+
+    let source = match &files[..] {
+        [] => return Ok(Vec::new()),
+        [(name, _)] => name.as_str(),
+        _ => "--config",
+    };
+    let borrowed: Vec<_> = files.iter().map(|(name, bytes)| (name.as_str(), bytes.as_slice())).collect();
+    print("note", source, &overrides.add_files(&borrowed).map_err(|why| refuse(source, &[why], INVALID_FILE))?);
+    Ok(files.into_iter().map(|(name, _)| name).collect())
 }
 
 /// Why a scenario cannot run. `shortened` is the part of it that will.

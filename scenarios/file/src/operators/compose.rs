@@ -1,16 +1,15 @@
 //! The `KAFKA_*` variables of the services in a Compose file.
 
 use super::images::{Image, Maker};
-use super::{Found, Properties, scalar, words};
+use super::{Found, Node, Properties, mounts, scalar, words};
 use broker_node::KafkaKey;
-use reports::AssumptionKind::{Ignored, Setting};
+use reports::AssumptionKind::Ignored;
 use serde_json::Value;
 
 /// Consoles, proxies and applications have `KAFKA_*` variables too, but not these.
 const OF_NODES: [&str; 6] =
     ["node.id", "broker.id", "process.roles", "listeners", "advertised.listeners", "advertised.host.name"];
 const IMAGES: [&str; 5] = ["kafka", "kafka-native", "cp-kafka", "cp-server", "confluent-local"];
-const DESCRIBE: &str = "To be sure, pass the output of `kafka-configs --describe --all --broker ID`.";
 
 struct Variable<'a> {
     name: &'a str,
@@ -36,17 +35,8 @@ pub(super) fn read(documents: &[Value]) -> Result<Found, String> {
                 "service {name} has more settings behind `{key}`; use the output of `docker compose config`"
             ));
         }
-        let has = |key: &str, word| service[key].to_string().contains(word);
-        if has("command", "--override") || has("volumes", "server.properties") || has("volumes", "/mnt/shared/config") {
-            let text = format!("The settings in the command or the mounted file of service {name} were not read.");
-            found.assumptions.push(Setting.decisive(format!("{text} {DESCRIBE}")));
-        }
-        if image.maker == Maker::Unknown {
-            let text = "An image is unknown, so all KAFKA_* variables count, with Kafka's defaults for the rest.";
-            found.assumptions.push(Setting.decisive(format!("{text} {DESCRIBE}")));
-        }
-
-        let mut properties = image.defaults(!variables.is_empty());
+        let gap = mounts::gap(service, &image, &meant);
+        let mut properties = image.defaults(!variables.is_empty() || gap.is_some());
         for Variable { name, key, value, is_read } in variables {
             if is_read {
                 properties.insert(key, value);
@@ -61,15 +51,14 @@ pub(super) fn read(documents: &[Value]) -> Result<Found, String> {
                 });
             }
         }
-        let is_controller = properties.get("process.roles").is_some_and(|roles| roles.contains("controller"));
-        found.has_minimum_of_controllers |= is_controller && image.maker != Maker::Unknown && image.version >= (4, 1);
-        found.nodes.push((name, properties));
+        let version = (image.maker != Maker::Unknown).then_some(image.version);
+        found.nodes.push(Node { version, gap, ..Node::new(name, properties) });
     }
     if found.nodes.is_empty() {
         return Err("no service of this Compose file has the KAFKA_* variables of a broker".to_owned());
     }
 
-    let names = words::list(found.nodes.iter().map(|(name, _)| name));
+    let names = words::list(found.nodes.iter().map(|node| &node.name));
     found.notes.insert(0, format!("read the variables of {names}; the scenario decides the number of nodes"));
     Ok(found)
 }
@@ -86,6 +75,7 @@ fn is_node(service: &Value, properties: &Properties, needs_no_variables: bool) -
     let has_settings = KafkaKey::all().iter().any(|key| !key.is_for_security() && properties.contains_key(key.name));
     let is_client = properties.contains_key("bootstrap.servers");
     OF_NODES.iter().any(|key| properties.contains_key(*key))
+        || mounts::command_of(service).contains("kafka-server-start")
         || runs_broker && !is_client && (has_settings || needs_no_variables && image.is_some())
 }
 

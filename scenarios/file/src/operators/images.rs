@@ -69,9 +69,23 @@ impl Image {
         Some((key, is_read))
     }
 
-    /// Its settings that differ from Kafka's defaults. Apache's image drops them all if any variable is set.
-    pub(super) fn defaults(&self, has_variables: bool) -> Properties {
-        let is_sample = self.maker == Maker::Bitnami || self.maker == Maker::Apache && !has_variables;
+    /// The folders in which a mounted file can change the settings of the node.
+    pub(super) fn settings_folders(&self) -> Vec<&'static str> {
+        let apache = ["/mnt/shared/config", "/etc/kafka/docker", "/opt/kafka/config"];
+        let bitnami = ["/bitnami/kafka/config", "/opt/bitnami/kafka/config"];
+        // It writes its settings from a template in this folder.
+        let confluent = ["/etc/confluent/docker"];
+        match self.maker {
+            Maker::Apache => apache.into(),
+            Maker::Bitnami => bitnami.into(),
+            Maker::Confluent | Maker::ConfluentLocal => confluent.into(),
+            Maker::Unknown => [&apache[..], &bitnami, &confluent].concat(),
+        }
+    }
+
+    /// Its settings that differ from Kafka's defaults. Apache's image drops them all if a variable or a file has any setting.
+    pub(super) fn defaults(&self, has_own_settings: bool) -> Properties {
+        let is_sample = self.maker == Maker::Bitnami || self.maker == Maker::Apache && !has_own_settings;
         let is_local = self.maker == Maker::ConfluentLocal;
         let mut defaults = Vec::new();
         if is_sample || is_local {

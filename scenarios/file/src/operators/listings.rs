@@ -1,9 +1,14 @@
 //! The settings as Kafka prints them: in the log of a node, and with `kafka-configs --describe`.
 
-use super::{Found, Properties};
+use super::node::{DESCRIPTION, Gap};
+use super::{Found, Node, Properties};
 use std::collections::BTreeMap;
 
 const LOGGED: &str = "KafkaConfig values:";
+/// How a heading of `kafka-configs` begins with `--all`.
+const ALL: &str = "All configs";
+/// The subject of the values for the whole cluster.
+const CLUSTER: &str = "brokers in the cluster";
 
 fn without_comments(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter(|line| !line.trim_start().starts_with(['#', '!']))
@@ -42,7 +47,8 @@ pub(super) fn logged(text: &str) -> Found {
         let id = ["node.id", "broker.id"].iter().find_map(|key| block.get(*key)?.parse::<u32>().ok());
         (format!("node {}", id.unwrap_or(0)), block)
     });
-    Found { nodes: BTreeMap::from_iter(nodes).into_iter().collect(), has_defaults: true, ..Found::default() }
+    let nodes = BTreeMap::from_iter(nodes).into_iter().map(|(name, block)| Node::new(name, block));
+    Found { nodes: nodes.collect(), has_defaults: true, ..Found::default() }
 }
 
 /// `None` also for a key without a value, and for a secret.
@@ -56,51 +62,90 @@ fn logged_setting(line: &str) -> Option<(&str, String)> {
         .then(|| (key, list.unwrap_or_else(|| value.to_owned())))
 }
 
-/// Whom the next lines describe: `broker 1`, `brokers in the cluster` or `topic orders`.
-fn heading(line: &str) -> Option<&str> {
+/// The first words of a heading, and whom the next lines describe: `broker 1`, `brokers in the cluster` or `topic orders`.
+fn heading(line: &str) -> Option<(&str, &str)> {
     let (kind, rest) = line.trim().split_once(" for ")?;
-    rest.strip_suffix(" are:")
-        .filter(|_| ["All configs", "Dynamic configs", "Default configs", "Configs"].contains(&kind))
+    let subject = rest.strip_suffix(" are:")?;
+    [ALL, "Dynamic configs", "Default configs", "Configs"].contains(&kind).then_some((kind, subject))
+}
+
+/// The value that a key has from one source. `synonyms` is `{SOURCE:key=value, SOURCE:key=value}`, and a value can be a list.
+fn value_from<'a>(synonyms: &'a str, source: &str, key: &str) -> Option<&'a str> {
+    let (_, rest) = synonyms.split_once(&format!("{source}:{key}="))?;
+    let ends = [", DYNAMIC_", ", STATIC_", ", DEFAULT_"].iter().filter_map(|next| rest.find(next));
+    Some(rest[..ends.min().or(rest.rfind('}'))?].trim())
+}
+
+fn is_about_broker(subject: &str) -> bool {
+    subject.split(' ').any(|word| word == "broker")
+}
+
+/// A node without settings yet. `kind` is that of its heading.
+fn described_node(kind: &str, subject: &str) -> Node {
+    let cause = "Without --all, kafka-configs lists only what was changed at run time".to_owned();
+    let gap = (kind != ALL).then_some(Gap { cause, missing_file: DESCRIPTION, hides_all: false });
+    Node { gap, ..Node::new(subject.to_owned(), Properties::new()) }
 }
 
 pub(super) fn described(text: &str) -> Result<Found, String> {
-    let (mut sections, mut name) = (BTreeMap::<&str, Properties>::new(), "a broker");
+    let is_plain_key = |name: &str| {
+        broker_node::KafkaKey::all().iter().any(|known| known.name == name.trim() && !known.is_for_security())
+    };
+    let mut found = Found { has_defaults: true, ..Found::default() };
+    let mut nodes = BTreeMap::new();
+    let mut has_others = false;
+    // The lines can also be copied without their heading.
+    let (mut kind, mut subject) = ("", "a broker");
+
     for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim_start().starts_with('#')) {
         if let Some(next) = heading(line) {
-            name = next;
-            sections.entry(name).or_default();
-        } else if let Some((setting, _)) = line.split_once(" sensitive=false") {
-            // The last line of a value with several lines has no key.
-            let Some((key, value)) = setting.split_once('=').filter(|(_, value)| value.trim() != "null") else {
-                continue;
-            };
-            sections.entry(name).or_default().insert(key.trim().to_owned(), value.trim().to_owned());
-        } else if let Some((key, _)) = line.split_once('=').filter(|_| !line.contains(" sensitive=true"))
-            && broker_node::KafkaKey::all().iter().any(|known| known.name == key.trim() && !known.is_for_security())
-        {
+            (kind, subject) = next;
+            if is_about_broker(subject) {
+                let node = nodes.entry(subject).or_insert_with(|| described_node(kind, subject));
+                if kind == ALL {
+                    node.gap = None;
+                }
+            }
+            found.shows_cluster_wide |= subject == CLUSTER || is_about_broker(subject) && kind == ALL;
+            has_others |= subject != CLUSTER && !is_about_broker(subject);
+            continue;
+        }
+
+        let parts = line.split_once(" sensitive=false");
+        // The last line of a value with several lines has no key.
+        let Some((key, value)) = parts.map_or(line, |(setting, _)| setting).split_once('=') else { continue };
+        let is_whole = parts.is_some_and(|(_, synonyms)| synonyms.contains('}'));
+        if !is_whole && is_plain_key(key) && !line.contains(" sensitive=true") {
             return Err(format!(
                 "line {number} of the output of kafka-configs is cut off or wrapped; redirect it into a file"
             ));
         }
+        let (key, value) = (key.trim(), value.trim());
+        let Some((_, synonyms)) = parts else { continue };
+        if value == "null" {
+            continue;
+        }
+
+        if subject == CLUSTER {
+            found.cluster_wide.insert(key.to_owned(), value.to_owned());
+        } else if is_about_broker(subject) {
+            let shared = value_from(synonyms, "DYNAMIC_DEFAULT_BROKER_CONFIG", key);
+            found.cluster_wide.extend(shared.map(|value| (key.to_owned(), value.to_owned())));
+
+            let node = nodes.entry(subject).or_insert_with(|| described_node(kind, subject));
+            let is_dynamic = ![ALL, ""].contains(&kind) || value_from(synonyms, "DYNAMIC_BROKER_CONFIG", key).is_some();
+            let settings = if is_dynamic { &mut node.dynamic } else { &mut node.properties };
+            settings.insert(key.to_owned(), value.to_owned());
+        }
     }
 
-    let (shared, count) = (sections.remove("brokers in the cluster"), sections.len());
-    sections.retain(|name, _| name.split(' ').any(|word| word == "broker"));
-    let mut notes = Vec::from_iter(
-        (sections.len() < count)
-            .then(|| "What is not about brokers was not read; --set takes the keys of topics.".to_owned()),
-    );
-    if sections.is_empty() {
-        let why = "this output of kafka-configs describes no broker; use --entity-type brokers, or --set for the keys of topics";
-        sections.insert("", shared.clone().ok_or(why)?);
+    if nodes.is_empty() && !found.shows_cluster_wide {
+        return Err("this output of kafka-configs describes no broker; use --entity-type brokers, or --set for the keys of topics".to_owned());
     }
-    if !text.contains("All configs") {
-        notes.push("Without --all, kafka-configs lists only what was changed at run time. All other keys have Kafka's defaults here.".to_owned());
+    if has_others {
+        let text = "What is not about brokers was not read; --set takes the keys of topics.";
+        found.assumptions.push(reports::AssumptionKind::Setting.decisive(text.to_owned()));
     }
-
-    let assumptions = notes.into_iter().map(|text| reports::AssumptionKind::Setting.decisive(text)).collect();
-    let nodes = sections
-        .into_iter()
-        .map(|(name, own)| (name.to_owned(), shared.clone().into_iter().flatten().chain(own).collect()));
-    Ok(Found { nodes: nodes.collect(), has_defaults: text.contains("All configs"), assumptions, ..Found::default() })
+    found.nodes = nodes.into_values().collect();
+    Ok(found)
 }

@@ -1,6 +1,6 @@
 //! Strimzi's resource `Kafka`, alone or among other resources.
 
-use super::{Found, Properties, scalar, words};
+use super::{Found, Node, Properties, scalar, words};
 use reports::AssumptionKind::{Ignored, Setting};
 use serde_json::Value;
 
@@ -37,7 +37,7 @@ pub(super) fn read(documents: &[Value]) -> Result<Found, String> {
         if !kafka["spec"]["kafka"]["tieredStorage"].is_null() {
             config.insert("remote.log.storage.system.enable".to_owned(), "true".to_owned());
         }
-        found.nodes.push((name, config));
+        found.nodes.push(Node::new(name, config));
     }
     if found.nodes.is_empty() {
         return Err("this YAML or JSON is neither a Strimzi resource of kind Kafka nor a Compose file; for any other, use the output of \

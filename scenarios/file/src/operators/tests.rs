@@ -10,7 +10,7 @@ fn applied(file: impl AsRef<[u8]>, own: &str, set: Option<&str>) -> Result<Strin
     let (mut scenario, mut overrides) =
         (format!("name = 'a'\n{own}").parse::<Scenario>().unwrap(), Overrides::default());
     set.into_iter().for_each(|set| overrides.set(set).unwrap());
-    let notes = overrides.add_properties(file.as_ref());
+    let notes = overrides.add_files(&[("file", file.as_ref())]);
     assert!(!format!("{notes:?}").contains("hunter2"), "{notes:?}");
     notes?;
     overrides.apply(&mut scenario);
@@ -74,6 +74,7 @@ fn a_file_that_cannot_be_read_whole_is_refused_without_its_secrets() {
         (STRIMZI.replace("ssl.key.password", "min.insync.replicas"), "a key twice"),
         (DESCRIBED.replace("broker 1", "topic orders"), "describes no broker"),
         (DESCRIBED.replace("6000 ", "60\n00 "), "line 4"),
+        (DESCRIBED.replace("{STATIC_", "{STA\nTIC_"), "line 2"),
     ] {
         let error = applied(&text, "", None).unwrap_err();
         assert!(error.contains(why), "{why}: {error}");
@@ -102,4 +103,137 @@ fn each_image_has_its_own_prefix_and_defaults() {
 fn since_kafka_4_1_the_controllers_decide_the_minimum() {
     let newer = COMPOSE.replace("bitnami/kafka:4.0", "bitnami/kafka:4.1");
     assert!(applied(newer, "", None).unwrap().ends_with("min.insync.replicas=1"));
+}
+
+const BROKER: &str = "process.roles=broker\nmin.insync.replicas=2";
+const CONTROLLER: &str = "process.roles=controller";
+
+/// The minimum and the unclean elections of the run, as `2 false`, and what its verdict calls unknown.
+fn safety(files: &[&str], set: &[&str]) -> (String, String) {
+    let mut scenario: Scenario = "name = 'a'".parse().unwrap();
+    let mut overrides = Overrides::default();
+    set.iter().for_each(|set| overrides.set(set).unwrap());
+    overrides.add_files(&Vec::from_iter(files.iter().map(|text| ("file", text.as_bytes())))).unwrap();
+    overrides.apply(&mut scenario);
+
+    let config = &scenario.cluster.config;
+    let unclean = config.get("unclean.leader.election.enable").map_or("false".to_owned(), ToString::to_string);
+    let assumptions = scenario.cluster.given.assumptions.iter();
+    let unknown = assumptions.filter(|assumption| assumption.kind == reports::AssumptionKind::Unknown);
+    (format!("{} {unclean}", config["min.insync.replicas"]), unknown.map(|assumption| &*assumption.text).collect())
+}
+
+#[track_caller]
+fn assert_safety(files: &[&str], values: &str, unknown: Option<&str>) {
+    let (found, text) = safety(files, &[]);
+    assert_eq!(found, values, "{files:?}");
+    assert!(unknown.map_or(text.is_empty(), |part| text.contains(part)), "{files:?}: {text}");
+}
+
+/// The output of kafka-configs for a broker without the other role. `sources` are those of one key, the strongest first.
+fn description(key: &str, sources: &[(&str, &str)]) -> String {
+    let synonyms: Vec<_> = sources.iter().map(|(source, value)| format!("{source}_CONFIG:{key}={value}")).collect();
+    format!(
+        "All configs for broker 1 are:\n  process.roles=broker sensitive=false synonyms={{}}\n  \
+         {key}={} sensitive=false synonyms={{{}}}\n",
+        sources[0].1,
+        synonyms.join(", ")
+    )
+}
+
+#[test]
+fn a_value_for_the_whole_cluster_counts_for_each_role() {
+    let unclean = |sources| description("unclean.leader.election.enable", sources);
+    let turned_on = unclean(&[("DYNAMIC_DEFAULT_BROKER", "true"), ("DEFAULT", "false")]);
+    assert_safety(&[&turned_on, CONTROLLER], "1 true", None);
+    assert_safety(
+        &[&unclean(&[("DYNAMIC_BROKER", "false"), ("DYNAMIC_DEFAULT_BROKER", "true")]), CONTROLLER],
+        "1 true",
+        None,
+    );
+    assert_safety(&[&unclean(&[("DYNAMIC_BROKER", "true")]), CONTROLLER], "1 false", None);
+    assert_safety(&[&unclean(&[("DYNAMIC_DEFAULT_BROKER", "false")])], "1 false", Some("assumes the defaults"));
+
+    let shared = "Default configs for brokers in the cluster are:\n  min.insync.replicas=1 sensitive=false synonyms={}";
+    assert_safety(&[BROKER, "process.roles=controller\nmin.insync.replicas=2", shared], "1 false", None);
+
+    let policy =
+        description("log.cleanup.policy", &[("DYNAMIC_DEFAULT_BROKER", "compact,delete"), ("DEFAULT", "delete")]);
+    assert!(applied(policy, "", None).unwrap().starts_with("log.cleanup.policy=compact,delete "));
+}
+
+#[test]
+fn a_value_of_a_role_without_a_file_is_unknown_and_not_the_safer_one() {
+    let both = "less safe min.insync.replicas=1 and unclean.leader.election.enable=true";
+    for roles in ["broker", "BROKER", "${ROLES}"] {
+        assert_safety(&[&BROKER.replace("broker", roles)], "1 true", Some(both));
+    }
+    assert_safety(&[&LOGGED.replace("node.id = 1", "process.roles = [broker]")], "1 true", Some(both));
+    assert_safety(&[CONTROLLER], "1 false", Some("No file describes a broker"));
+    // This listing shows that the cluster has no minimum of its own.
+    let listed = description("min.insync.replicas", &[("STATIC_BROKER", "2"), ("DEFAULT", "1")]);
+    assert_safety(&[&listed], "2 true", Some("less safe unclean"));
+    let changed = listed.replace("All configs", "Dynamic configs");
+    assert_safety(&[&changed], "2 true", Some("Without --all"));
+
+    let (values, unknown) = safety(&[BROKER], &["min.insync.replicas=2", "unclean.leader.election.enable=false"]);
+    assert_eq!((&*values, unknown.contains("less safe")), ("2 false", false));
+}
+
+#[test]
+fn the_file_of_the_controllers_can_be_added_in_any_order() {
+    let with_minimum = "process.roles=controller\nmin.insync.replicas=2";
+    for (broker, controller, values, unknown) in [
+        (BROKER, with_minimum, "2 false", None),
+        ("min.insync.replicas=2", with_minimum, "2 false", None),
+        (BROKER, &format!("{with_minimum}\nunclean.leader.election.enable=true"), "2 true", None),
+        (BROKER, CONTROLLER, "1 false", Some("began with Kafka 4.1")),
+        ("process.roles=broker", with_minimum, "1 false", Some("began with Kafka 4.1")),
+    ] {
+        assert_safety(&[broker, controller], values, unknown);
+        assert_safety(&[controller, broker], values, unknown);
+    }
+
+    for (second, why) in
+        [("process.roles=broker\nlog.roll.ms=7", "log.roll.ms (a and b)"), ("acks=1", "b: --config takes")]
+    {
+        let error = Overrides::default().add_files(&[("a", BROKER.as_bytes()), ("b", second.as_bytes())]).unwrap_err();
+        assert!(error.contains(why), "{error}");
+    }
+}
+
+fn service(image: &str, more: &str) -> String {
+    let prefix = if image.starts_with("bitnami") { "KAFKA_CFG" } else { "KAFKA" };
+    let variables = format!("{prefix}_NODE_ID: 1, {prefix}_MIN_INSYNC_REPLICAS: 2, KAFKA_MOUNTED_CONF_DIR: /own");
+    format!("services:\n  a:\n    image: {image}\n    environment: {{ {variables} }}\n    {more}")
+}
+
+#[test]
+fn a_mount_or_a_command_that_can_change_the_settings_is_named() {
+    let (bitnami, apache) = ("bitnami/kafka:4.0", "apache/kafka");
+    for (image, more, values, unknown) in [
+        (bitnami, "volumes: ['./kafka:/bitnami/kafka/config/:ro']", "1 true", Some("mounts /bitnami/kafka/config")),
+        (bitnami, r"volumes: ['C:\kafka:/bitnami']", "1 true", Some("mounts /bitnami,")),
+        (bitnami, "volumes: ['${DIR:-/srv}:/own']", "1 true", Some("mounts /own")),
+        (bitnami, "volumes: [{ type: volume, source: a, target: /bitnami/kafka/config }]", "1 true", Some("mounts")),
+        (bitnami, "configs: [{ source: a, target: /own/server.properties }]", "1 true", Some("/own/server.prop")),
+        (bitnami, "volumes_from: [other]", "1 true", Some("another container")),
+        (bitnami, "volumes: ['data:/bitnami', './tls:/bitnami/kafka/config/certs']", "2 false", None),
+        (apache, "volumes: ['./kafka:/mnt/shared/config']", "2 true", Some("mounts /mnt/shared/config")),
+        (apache, "volumes: ['./data:/var/lib/kafka/data']", "2 false", None),
+        (apache, "command: kafka-server-start.sh /etc/own", "1 true", Some("its own command")),
+        (apache, "command: [/etc/kafka/docker/run]", "2 false", None),
+        ("example/own-kafka", "", "2 true", Some("An image is unknown")),
+    ] {
+        assert_safety(&[&service(image, more)], values, unknown);
+    }
+}
+
+#[test]
+fn the_mounted_file_can_be_added() {
+    let mount = "volumes: ['./server.properties:/own/server.properties']";
+    assert_safety(&[&service("bitnami/kafka:4.0", mount), "min.insync.replicas=3"], "3 false", None);
+    assert_safety(&[&service("bitnami/kafka:4.0", mount), "node.id=1"], "1 false", None);
+    assert_safety(&[&service("apache/kafka", mount), "min.insync.replicas=3"], "2 false", None);
+    assert_safety(&[&service("bitnami/kafka:4.0", mount), CONTROLLER], "1 false", Some("mounts /own"));
 }
