@@ -1,6 +1,7 @@
-//! The errors that Kafka can give a correct client while brokers fail, coordinators move, sessions end and ACLs change.
+//! The errors that Kafka can give a correct client while brokers fail, coordinators move and sessions end.
 //!
-//! An error for a defective record, such as `INVALID_RECORD`, is not among them: a correct application may skip that record.
+//! An error for a defective record, such as `INVALID_RECORD`, is not among them: a correct application may skip that record. Nor is
+//! `TOPIC_AUTHORIZATION_FAILED`: librdkafka then refuses further records, which ends a program before it can show its mistake.
 
 use broker_types::ErrorCode::{self, *};
 
@@ -29,7 +30,7 @@ const fn row(api: &'static str, without_effect: &'static [ErrorCode], in_doubt: 
 pub const API_ERRORS: &[ApiErrors] = &[
     row(
         "Produce",
-        &[NotEnoughReplicas, UnknownTopicOrPartition, KafkaStorageError, TopicAuthorizationFailed],
+        &[NotEnoughReplicas, UnknownTopicOrPartition, KafkaStorageError, UnknownServerError],
         &[RequestTimedOut, NotLeaderOrFollower, NotEnoughReplicasAfterAppend],
     ),
     row("Fetch", OF_READS, &[]),

@@ -34,13 +34,13 @@ fn a_hunt_finds_a_lost_write_and_its_line_repeats_the_run() {
     crate::schemas::assert_matches("run", &found);
     assert_eq!(
         found["failure"],
-        "The application lost records: out lacks 20 of 20 keys of in. Their last copies were refused with TOPIC_AUTHORIZATION_FAILED."
+        "The application lost records: out lacks 20 of 20 keys of in. Their last copies were refused with UNKNOWN_SERVER_ERROR."
     );
     assert!(
         failure["test_fix"].as_str().unwrap().starts_with(&format!("trial explore {folder}/scenario.toml --runs "))
     );
-    assert!(user.read(&format!("{folder}/command.log")).contains("<20 records from 0: error 29>"));
-    assert!(user.read(&format!("{folder}/report.html")).contains("&lt;20 records from 0: error 29&gt;"));
+    assert!(user.read(&format!("{folder}/command.log")).contains("<20 records from 0: error -1>"));
+    assert!(user.read(&format!("{folder}/report.html")).contains("&lt;20 records from 0: error -1&gt;"));
     let line = line.strip_prefix("trial ").unwrap();
     user.sees(line, 10, &[found["fingerprint"].as_str().unwrap()]);
     user.sees(line.strip_suffix(" careless").unwrap(), 0, &["out has 20 of 20 keys of in, each once"]);

@@ -61,7 +61,7 @@ int main(int count, char **words) {
         begin(0, 3), put(-1, 2), put(-1, 2), put(5000, 4), partition_of("out"), put(size, 4), put(0, 8);
         memcpy(at, batch + 8, size - 8), at += size - 8;
         call(produced);
-        int error = get(produced + 25, 2);
+        int error = (int16_t)get(produced + 25, 2);
         printf("<%d records from %d: error %d>\n", (int)records, (int)offset, error), fflush(stdout);
         if (!error || (count > 1 && (error == 87 || strcmp(words[1], "skips-invalid")))) offset += records;
     }

@@ -281,7 +281,10 @@ impl Link {
             call.is_announced = false;
             match refuse(around, &call) {
                 Some((frame, true)) => call.substitute = Some(frame),
-                Some((frame, false)) => call.response = Some(frame),
+                Some((frame, false)) => {
+                    call.response = Some(frame);
+                    call.pending.iter_mut().for_each(Pending::withhold);
+                }
                 None => {}
             }
             if call.response.is_none() {

@@ -55,6 +55,14 @@ pub struct Pending {
     /// Indexes of its batches, or of its operation.
     entries: Vec<usize>,
     positions: fetch::Positions,
+    is_withheld: bool,
+}
+
+impl Pending {
+    /// Records that a fault answers the request, and that no broker receives it.
+    pub fn withhold(&mut self) {
+        self.is_withheld = true;
+    }
 }
 
 /// What clients have achieved. Topics may have the ids of [`id_of_name`].
@@ -217,7 +225,7 @@ impl Wire {
             | Request::ConsumerGroupHeartbeat(_) => {}
             _ => return None,
         }
-        Some(Pending { origin: origin.clone(), at, request: request.clone(), entries, positions })
+        Some(Pending { origin: origin.clone(), at, request: request.clone(), entries, positions, is_withheld: false })
     }
 
     /// Records the response to a request, or that there will be none. `leader` finds the present leader of a partition.

@@ -152,7 +152,6 @@ fn is_definite(error: ErrorCode) -> bool {
             | InvalidRequiredAcks
             | InvalidTimestamp
             | InvalidRecord
-            | TopicAuthorizationFailed
     )
 }
 
@@ -175,7 +174,7 @@ impl Wire {
             }
         }
         if acks == Acks::None {
-            indexes.iter().for_each(|index| self.batch_ended(*index, at, Some((ErrorCode::None, None))));
+            indexes.iter().for_each(|index| self.batch_ended(*index, at, Some((ErrorCode::None, None)), false));
         }
         indexes
     }
@@ -267,14 +266,27 @@ impl Wire {
             }
         }
         for index in &pending.entries {
-            self.batch_ended(*index, at, results.get(&self.sends.batches[*index].partition).copied());
+            self.batch_ended(
+                *index,
+                at,
+                results.get(&self.sends.batches[*index].partition).copied(),
+                pending.is_withheld,
+            );
         }
     }
 
-    fn batch_ended(&mut self, index: usize, at: SimTime, result: Option<(ErrorCode, Option<Offset>)>) {
+    fn batch_ended(
+        &mut self,
+        index: usize,
+        at: SimTime,
+        result: Option<(ErrorCode, Option<Offset>)>,
+        is_withheld: bool,
+    ) {
         let batch = &mut self.sends.batches[index];
         let was_ok = batch.attempts.is_ok;
-        batch.attempts.ended(at, result.map(|(error, _)| error), is_definite);
+        // A broker can return UNKNOWN_SERVER_ERROR after an append. Clients do not retry it, and may use the sequence numbers again.
+        let is_rejected = |error| is_definite(error) || is_withheld && error == ErrorCode::UnknownServerError;
+        batch.attempts.ended(at, result.map(|(error, _)| error), is_rejected);
         match result {
             Some((ErrorCode::None, _)) if was_ok => batch.acknowledged_again += 1,
             Some((ErrorCode::None, offset)) => {

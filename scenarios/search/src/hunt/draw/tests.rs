@@ -112,8 +112,7 @@ fn only_a_transactional_producer_loses_the_coordinator_of_its_id() {
 #[test]
 fn a_hunt_returns_only_errors_that_kafka_can_return_for_those_requests() {
     use broker_types::ErrorCode::{
-        InvalidProducerEpoch, InvalidRecord, NotEnoughReplicas, NotLeaderOrFollower, ProducerFenced,
-        TopicAuthorizationFailed,
+        InvalidProducerEpoch, InvalidRecord, NotEnoughReplicas, NotLeaderOrFollower, ProducerFenced, UnknownServerError,
     };
     let drawn = |subject: &Subject| -> LeanSet<_> {
         let refusal = |step: Step| match step.action {
@@ -128,7 +127,7 @@ fn a_hunt_returns_only_errors_that_kafka_can_return_for_those_requests() {
     let errors = drawn(&subject);
     assert!(errors.iter().all(|(error, _)| ![NotEnoughReplicas, InvalidProducerEpoch, InvalidRecord].contains(error)));
     // The application is still fenced, still gets an error that no client retries, and still has a long outage.
-    for expected in [(ProducerFenced, false), (TopicAuthorizationFailed, false), (NotLeaderOrFollower, true)] {
+    for expected in [(ProducerFenced, false), (UnknownServerError, false), (NotLeaderOrFollower, true)] {
         assert!(errors.contains(&expected), "{expected:?} is not in {errors:?}");
     }
 }
