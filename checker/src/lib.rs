@@ -24,6 +24,7 @@ mod white_box;
 pub use checker_histories::readers::decode as decode_history;
 pub use checker_histories::{Conventions, Level};
 pub use checker_histories::{Facts, Proof, SubjectKind, Symptom};
+pub use checker_histories::{Requirement, RequirementKind, Requirements, Status, exit};
 pub use evidence::answer::{
     Answer, DescribedGroup, DescribedMember, DescribedPartition, DescribedProducer, Found, LogAnswer, LogQuery,
 };
@@ -71,6 +72,7 @@ pub use steps::removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment,
 pub use steps::restart::StoredReplica;
 pub use steps::tiers::copies::StoredCopy;
 pub use verdict::{
-    AllowedFinding, CheckOutcome, CheckResult, NO_EVIDENCE, Progress, Subject, Verdict, Violation, WORK_LIMIT, verdict,
+    AllowedFinding, COMPLETE_RUN, CheckOutcome, CheckResult, FINAL_CHECKS, NO_EVIDENCE, Progress, Subject, Verdict,
+    Violation, WORK_LIMIT, verdict,
 };
 pub use white_box::WhiteBox;

@@ -6,7 +6,7 @@ use crate::evidence::ledger::Reason;
 use crate::registry::CheckInfo;
 use broker_types::{Offset, TopicIdPartition};
 pub use checker_histories::{AllowedFinding, CheckOutcome, CheckResult, Subject, Verdict, Violation};
-use checker_histories::{Facts, Proof};
+use checker_histories::{Facts, Proof, RequirementKind, Requirements};
 
 /// Results of the checks in the registry.
 pub(crate) trait KafkaCheckResult {
@@ -33,6 +33,13 @@ pub(crate) trait KafkaCheckResult {
 pub const NO_EVIDENCE: &str = "no-evidence";
 /// The key for what a run has left out to stay within its budget. The other keys are names of reasons.
 pub const WORK_LIMIT: &str = "work-limit";
+
+/// The requirement that a run reaches the end of its final checks.
+#[doc(hidden)]
+pub const FINAL_CHECKS: &str = "final-checks";
+/// The requirement that nothing keeps the run of an application from showing what it is for.
+#[doc(hidden)]
+pub const COMPLETE_RUN: &str = "complete-run";
 
 /// Only this many violations of a check are examined for [`Context::keeps_each_place`].
 const MAX_PLACED: u64 = 10_000;
@@ -158,30 +165,39 @@ pub struct Progress {
     pub faults_without_effect: Vec<String>,
 }
 
-/// Judges a whole run, with the reason if it did not pass. A violation takes precedence over everything else. A run that got stuck or did nothing never passes.
+impl Progress {
+    /// What the run has left undone. A run that got stuck or did nothing never passes.
+    #[must_use]
+    pub fn requirements(&self) -> Requirements {
+        use RequirementKind::{Coverage, Fault, Runs};
+        let mut requirements = Requirements::default();
+        requirements.extend(self.stuck.iter().map(|why| Runs.missing(FINAL_CHECKS, &format!("stuck: {why}"))));
+
+        let traffic = [(self.produces, "acknowledged", self.acked), (self.consumes, "read", self.read)];
+        for (_, verb, records) in traffic.into_iter().filter(|(is_expected, ..)| *is_expected) {
+            let name = format!("records-{verb}");
+            requirements.add(match records {
+                0 => Coverage.missing(&name, &format!("no record was {verb}")),
+                _ => Coverage.held(&name, records),
+            });
+        }
+
+        for fault in &self.faults_without_effect {
+            requirements.add(Fault.missing("required-faults", &format!("fault without effect: {fault}")));
+        }
+        for mark in &self.missing_marks {
+            requirements.add(Coverage.missing(mark, &format!("mark not reached: {mark}")));
+        }
+        requirements
+    }
+}
+
+/// Judges a whole run, with the reasons if it did not pass. A violation takes precedence over everything else.
 #[must_use]
 pub fn verdict(results: &[CheckResult], progress: &Progress) -> (Verdict, Vec<String>) {
-    let (verdict, from_checks) = checker_histories::verdict(results);
-    if verdict == Verdict::Violation {
-        return (verdict, from_checks);
-    }
-    let mut reasons = Vec::new();
-    if let Some(stuck) = &progress.stuck {
-        reasons.push(format!("stuck: {stuck}"));
-    }
-    if progress.produces && progress.acked == 0 {
-        reasons.push("no record was acknowledged".to_owned());
-    }
-    if progress.consumes && progress.read == 0 {
-        reasons.push("no record was read".to_owned());
-    }
-    reasons.extend(progress.faults_without_effect.iter().map(|fault| format!("fault without effect: {fault}")));
-    reasons.extend(progress.missing_marks.iter().map(|mark| format!("mark not reached: {mark}")));
-    reasons.extend(from_checks);
-    match reasons.is_empty() {
-        true => (Verdict::Pass, reasons),
-        false => (Verdict::Inconclusive, reasons),
-    }
+    let mut requirements = progress.requirements();
+    requirements.add_checks(results);
+    (requirements.verdict(), requirements.reasons())
 }
 
 #[cfg(test)]

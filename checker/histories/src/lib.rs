@@ -12,10 +12,12 @@ pub mod linearizability;
 mod list_append;
 mod model;
 pub mod readers;
+mod requirements;
 mod verdict;
 
 pub use facts::{Facts, SubjectKind, Symptom};
 pub use levels::Level;
 pub use model::{Conventions, Model, judge, judge_with};
 pub use readers::Outcome;
+pub use requirements::{Requirement, RequirementKind, Requirements, Status, exit};
 pub use verdict::{AllowedFinding, CheckOutcome, CheckResult, Proof, Subject, Verdict, Violation, verdict};

@@ -207,27 +207,7 @@ impl CheckResult {
 /// Returns the verdict that follows from the checks, and the reasons if it is not a pass.
 #[must_use]
 pub fn verdict(results: &[CheckResult]) -> (Verdict, Vec<String>) {
-    let violated: Vec<String> = results
-        .iter()
-        .filter(|result| result.outcome == CheckOutcome::Violation)
-        .map(|result| {
-            let first = result.violations.first().map_or("", |violation| &violation.guarantee);
-            match result.violations_in_all {
-                1 => format!("{}: {first}", result.id),
-                many => format!("{} ({many} times): {first}", result.id),
-            }
-        })
-        .collect();
-    if !violated.is_empty() {
-        return (Verdict::Violation, violated);
-    }
-    let unknown = results.iter().filter(|result| result.outcome == CheckOutcome::Unknown);
-    let mut reasons: Vec<String> = unknown.map(|result| format!("check {} exceeded its budget", result.id)).collect();
-    if results.iter().all(|result| result.opportunities == 0) {
-        reasons.push("no check had anything to check".to_owned());
-    }
-    match reasons.is_empty() {
-        true => (Verdict::Pass, reasons),
-        false => (Verdict::Inconclusive, reasons),
-    }
+    let mut requirements = crate::Requirements::default();
+    requirements.add_checks(results);
+    (requirements.verdict(), requirements.reasons())
 }

@@ -1,9 +1,9 @@
 //! Judges the text of a recorded history: detects its format, chooses a model, and runs the checks of that model.
 
-use crate::verdict::{CheckResult, Progress, Verdict, verdict};
+use crate::verdict::{CheckResult, Verdict};
 use checker_histories::readers::edn::Kind;
 use checker_histories::readers::{Form, Operation, Operations, read_operations};
-use checker_histories::{Conventions, Level, Model as General};
+use checker_histories::{Conventions, Level, Model as General, RequirementKind, Requirements};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
@@ -98,25 +98,38 @@ pub struct Judged {
     pub context: crate::Context,
     /// The checks that were turned off in the run of the history, each with the reason.
     pub turned_off: BTreeMap<String, String>,
+    /// What the verdict and the reasons follow from.
+    pub requirements: Requirements,
 }
 
 impl Judged {
     fn of(model: Option<Model>, operations: usize, checks: Vec<CheckResult>) -> Self {
-        let (verdict, mut reasons) = verdict(&checks, &Progress::default());
-        if operations == 0 {
-            reasons = vec!["the history has no operations".to_owned()];
-        }
-        Judged {
+        let mut judged = Judged {
             model,
-            verdict,
-            reasons,
+            verdict: Verdict::Inconclusive,
+            reasons: Vec::new(),
             checks,
             operations,
             lag: None,
             groups: Vec::new(),
             context: crate::Context::default(),
             turned_off: BTreeMap::new(),
+            requirements: Requirements::default(),
+        };
+        judged.conclude(Requirements::default());
+        judged
+    }
+
+    /// Derives the verdict from the checks, and from the other requirements of the run that recorded the history.
+    #[doc(hidden)]
+    pub fn conclude(&mut self, mut requirements: Requirements) {
+        requirements.add_checks(&self.checks);
+        if self.operations == 0 {
+            requirements.set(RequirementKind::Coverage.missing("cases", "the history has no operations"));
         }
+        self.verdict = requirements.verdict();
+        self.reasons = requirements.reasons();
+        self.requirements = requirements;
     }
 }
 
@@ -188,9 +201,8 @@ fn judge_json(text: &str, options: &Options) -> Result<Judged, String> {
     };
     let (lag, groups) = (crate::realtime_lag(&history), crate::group_gaps(&history, &context));
     let mut judged = Judged { lag, groups, ..Judged::of(Some(model), history.ops.len(), checks) };
-    if let Some(why) = context.incomplete.clone().filter(|_| judged.verdict != Verdict::Violation) {
-        judged.verdict = Verdict::Inconclusive;
-        judged.reasons.push(why);
+    if let Some(why) = &context.incomplete {
+        judged.conclude([RequirementKind::Runs.missing(crate::FINAL_CHECKS, why)].into_iter().collect());
     }
     Ok(Judged { context, ..judged })
 }
