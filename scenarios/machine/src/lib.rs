@@ -3,6 +3,7 @@
 
 pub mod bundle;
 mod cpu;
+mod dependencies;
 mod local;
 mod machine;
 pub mod origin;
@@ -15,6 +16,7 @@ mod text;
 pub mod variables;
 
 pub use cpu::Cpu;
+pub use dependencies::{Dependencies, Dependency};
 pub use machine::{Inspectors, Machine};
 pub use places::Places;
 pub use record::WITHHELD;

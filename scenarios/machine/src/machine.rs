@@ -89,6 +89,11 @@ impl Machine {
         lock(&self.local.mounts).insert(Text::of(shown), Text::of(real));
     }
 
+    /// Whether a path is mounted, or leads to a mounted one.
+    pub(crate) fn is_mount(&self, path: &Path) -> bool {
+        lock(&self.local.mounts).keys().any(|root| root.path().starts_with(path) || path.starts_with(root.path()))
+    }
+
     pub fn inspector(&self, host: &str) -> Option<Box<dyn Inspector>> {
         self.inspectors.as_ref().and_then(|inspector| inspector(host))
     }

@@ -1,6 +1,7 @@
 //! One value describes a run. Commands build it, workers get it, folders store it, and "Run again" is printed from it.
 
 mod command;
+mod dependencies;
 mod encoding;
 mod filter;
 pub mod folder;

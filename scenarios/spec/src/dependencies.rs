@@ -1,0 +1,44 @@
+//! What the results of an application depend on, besides its scenario and its command line.
+
+use super::ClientSpec;
+use scenarios_machine::{Dependencies, Machine};
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+impl ClientSpec {
+    /// The folder from which the application's relative paths start.
+    pub fn working_folder(&self) -> PathBuf {
+        match self {
+            ClientSpec::Simulated(application) => application.folder.clone().into(),
+            _ => std::env::current_dir().unwrap_or_default(),
+        }
+    }
+
+    /// The dependencies that are known before the first run. Empty without an application.
+    pub fn given_dependencies(&self) -> Dependencies {
+        let Some(goal) = self.goal() else { return Dependencies::default() };
+        let folder = self.working_folder();
+        let input = serde_json::to_vec(&goal.feed).expect("the input has a form in JSON");
+        let mut dependencies = Dependencies::of_application(&input, &folder);
+
+        if let ClientSpec::Simulated(application) = self {
+            dependencies.add_variables(&application.environment);
+        }
+        if let ClientSpec::RealTime(service) = self {
+            // Nothing records what a program reads in real time, so only the files on its command line are known.
+            let of_check = service.check.iter().flat_map(|line| line.split_whitespace()).map(OsString::from);
+            let words = service.command.iter().flat_map(|command| command.words.clone()).chain(of_check);
+            dependencies.add_named_files(words, &folder);
+        }
+        dependencies
+    }
+
+    /// The files that a simulated application has read in the run on this `machine`.
+    pub fn dependencies_of_run(&self, machine: &Machine) -> Dependencies {
+        let mut dependencies = Dependencies::default();
+        if let ClientSpec::Simulated(_) = self {
+            dependencies.add_files(machine, &self.working_folder());
+        }
+        dependencies
+    }
+}
