@@ -76,6 +76,9 @@ pub struct CampaignReport {
     pub reach: crate::reach::Reach,
     /// Those of all runs, sorted.
     pub assumptions: Vec<crate::Assumption>,
+    /// See [`CampaignReport::requirements`].
+    #[doc(hidden)]
+    pub requirements: checker::Requirements,
 }
 
 impl CampaignReport {
@@ -89,7 +92,8 @@ impl CampaignReport {
         let count = counted(names.len() as u64, "scenario");
         let line = format!("{count} had no run: {}{more}. All scenarios share --runs and --time.", named.join(", "));
 
-        if are_needed { &mut self.gaps } else { &mut self.remarks }.push(line);
+        let requirement = checker::RequirementKind::Runs.missing("scenarios", &line);
+        self.require([if are_needed { requirement } else { requirement.waived() }]);
         self.without_run = names;
     }
 
@@ -239,7 +243,7 @@ pub fn text(report: &CampaignReport) -> String {
         let _ = writeln!(text, "{repeated} repeated in another process, {different} with another fingerprint");
     }
     text.extend(report.gaps.iter().map(|gap| format!("{gap}\n")));
-    text.extend(report.remarks.iter().map(|remark| wrapped(remark, 0) + "\n"));
+    text.extend(report.unchecked().iter().chain(&report.remarks).map(|remark| wrapped(remark, 0) + "\n"));
     for note in notes(report).iter().map(|note| wrapped(note, 0)) {
         if text.lines().count() + note.lines().count() >= LINES {
             text.push_str("… and more; --format json lists all allowed findings and all checks that were turned off\n");

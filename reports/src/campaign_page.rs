@@ -17,14 +17,7 @@ const OPEN_SCENARIOS: usize = 12;
 /// Renders the page. Folders of runs are linked as neighbors of the page.
 #[must_use]
 pub fn campaign_page(title: &str, report: &CampaignReport) -> String {
-    let verdict = match !report.has_no_new_violation
-        && report.failures.iter().any(|failure| !failure.check.starts_with("inconclusive"))
-    {
-        true => "violation",
-        false if report.failures.is_empty() && report.gaps.is_empty() && report.runs > 0 => "pass",
-        false => "inconclusive",
-    };
-    page(title, verdict, None, report)
+    page(title, crate::verdict_word(report.exit_code()), None, report)
 }
 
 /// Text whose backticks mark code.
@@ -63,7 +56,7 @@ pub(crate) fn page(title: &str, verdict: &str, parts: Option<Markup>, report: &C
             ("result", &crate::campaign::result(report)),
             (
                 "remarks",
-                &html! { (paragraphs("inconclusive", &report.gaps)) (paragraphs("note", &report.remarks)) (crate::assumptions::section(&report.assumptions)) },
+                &html! { (paragraphs("inconclusive", &[report.gaps.clone(), report.unchecked()].concat())) (paragraphs("note", &report.remarks)) (crate::assumptions::section(&report.assumptions)) },
             ),
             ("failures", &failures(report)),
             ("notes", &html! { @if notes.is_empty() { p { "None." } } (paragraphs("note", &notes)) }),
@@ -143,12 +136,6 @@ pub(crate) fn guarantees(report: &CampaignReport) -> Vec<GuaranteeLine> {
 }
 
 impl GuaranteeLine {
-    /// Its check and the number of good cases, unless a run has violated it.
-    pub(crate) fn held(&self) -> Option<(&'static str, u64)> {
-        (self.violated_runs == 0 && self.cases > self.allowed_findings)
-            .then(|| (self.check, self.cases - self.allowed_findings))
-    }
-
     fn row(&self) -> Markup {
         let class = (self.violated_runs > 0).then_some("failure").or((self.runs == 0).then_some("inconclusive"));
         let counts = cells(&[self.cases, self.runs, self.violated_runs, self.allowed_findings]);

@@ -2,7 +2,7 @@
 
 use crate::json::{allowed, check, finding};
 use crate::{CheckLine, groups};
-use checker::{CheckResult, Judged, Verdict};
+use checker::{CheckResult, Judged, Requirements};
 use serde_json::{Value, json};
 
 /// One history and its judgement.
@@ -18,13 +18,14 @@ impl Checked {
     /// The exit code for this history.
     #[must_use]
     pub fn exit_code(&self) -> u8 {
-        match &self.judged {
-            Err(_) => 14,
-            Ok(Judged { verdict: Verdict::Violation | Verdict::NonDeterministic, .. }) => 10,
-            Ok(Judged { verdict: Verdict::Inconclusive, .. }) => 11,
-            Ok(Judged { verdict: Verdict::Pass, .. }) => 0,
-        }
+        self.judged.as_ref().map_or(14, |judged| requirements(judged).exit_code())
     }
+}
+
+fn requirements(judged: &Judged) -> Requirements {
+    let mut all = judged.requirements.clone();
+    all.add_stored_verdict(judged.verdict, &judged.reasons);
+    all
 }
 
 /// Histories as one JSON value.
@@ -46,6 +47,7 @@ fn one(checked: &Checked) -> Value {
         "realtime_lag_ms": judged.and_then(|judged| judged.lag).map(|lag| lag.ns() / 1_000_000),
         "groups": groups::groups_json(judged.map_or(&[], |judged| &judged.groups)),
         "reasons": judged.map_or(&[][..], |judged| &judged.reasons),
+        "requirements": judged.map(requirements).unwrap_or_default(),
         "checks": lines.iter().map(check).collect::<Vec<_>>(),
         "violations": checks.iter().flat_map(|check| &check.violations).map(finding).collect::<Vec<_>>(),
         "allowed": judged.map_or(json!([]), |judged| allowed(&lines, &judged.context)),

@@ -23,6 +23,7 @@ pub fn run_json(report: &RunReport) -> Value {
         "verdict": report.verdict,
         "expected": report.expected,
         "reasons": report.reasons,
+        "requirements": report.requirements(),
         "fingerprint": format!("{:032x}", report.fingerprint),
         "commit": report.commit,
         "events": report.events,

@@ -1,7 +1,8 @@
 //! Reads from the JSON of a run what its history cannot show: the checks of nodes and of the end state, and missing progress.
 
 use broker_types::lean::LeanSort;
-use checker::{AllowedFinding, CheckOutcome, CheckResult, Judged, Progress, Subject, Verdict, Violation};
+use checker::{AllowedFinding, CheckOutcome, CheckResult, Judged, Status, Subject, Verdict, Violation};
+use checker::{Requirement, RequirementKind, Requirements};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -9,6 +10,9 @@ use std::collections::BTreeMap;
 struct Run {
     verdict: Verdict,
     reasons: Vec<String>,
+    /// Releases up to 0.4.0 did not write it.
+    #[serde(default)]
+    requirements: Requirements,
     checks: Vec<Check>,
     violations: Vec<Finding>,
     /// Older builds did not write it.
@@ -106,11 +110,19 @@ pub fn add_recorded_run(judged: &mut Judged, json: &str) -> Result<(), String> {
         });
     }
     judged.checks.lean_sort_by(|a, b| a.id.cmp(&b.id));
-    let of_checks = checker::verdict(&judged.checks, &Progress::default());
-    if of_checks.0 != Verdict::Violation && run.verdict == Verdict::Inconclusive {
-        (judged.verdict, judged.reasons) = (run.verdict, run.reasons);
-    } else if of_checks.0 >= judged.verdict {
-        (judged.verdict, judged.reasons) = of_checks;
+
+    // The checks have just been repeated, and a history has no scenario that could expect a verdict.
+    let is_kept = |listed: &Requirement| {
+        matches!(listed.status, Status::NotChecked { .. })
+            && listed.kind != RequirementKind::Guarantee
+            && listed.name != crate::requirements::EXPECTED_VERDICT
+    };
+    let mut of_run: Requirements = run.requirements.into_iter().filter(is_kept).collect();
+    if run.verdict == Verdict::Inconclusive {
+        of_run.add_stored_verdict(run.verdict, &run.reasons);
+    } else {
+        of_run.extend(judged.requirements.iter().filter(|listed| listed.kind == RequirementKind::Runs).cloned());
     }
+    judged.conclude(of_run);
     Ok(())
 }

@@ -160,14 +160,6 @@ impl RunReport {
     /// The exit code of `trial run`: 0 if the verdict is the expected one.
     #[must_use]
     pub fn exit_code(&self) -> u8 {
-        if self.verdict == self.expected && self.verdict != Verdict::Inconclusive {
-            return 0;
-        }
-        match self.verdict {
-            // A scenario that passes although it should fail does not show what it is for.
-            Verdict::Pass | Verdict::Inconclusive => 11,
-            Verdict::Violation => 10,
-            Verdict::NonDeterministic => 12,
-        }
+        self.requirements().exit_code()
     }
 }

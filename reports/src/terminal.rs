@@ -11,7 +11,7 @@ use crate::text::{counted, labeled, moment, number, seconds, wrapped};
 use crate::{CheckLine, Checked, FaultLine, RunReport, Timeline, answer, cause, groups, story};
 use broker_types::OneLine;
 use broker_types::lean::LeanSet;
-use checker::{Context, Verdict, Violation};
+use checker::{Context, RequirementKind, Requirements, Status, Verdict, Violation};
 use owo_colors::{OwoColorize, Style};
 use std::fmt::Write;
 use std::time::Duration;
@@ -72,6 +72,9 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             results(&mut text);
             events(&mut text, timeline, if verbose { usize::MAX } else { SHORT_STORY });
         }
+    }
+    for line in report.unchecked_results() {
+        let _ = writeln!(text, "{}", paint.warn(&wrapped(&printable_line(&line), 2)));
     }
     text += &crate::assumptions::text(&timeline.assumptions, (!verbose).then_some("-v"), 2);
     for line in application {
@@ -184,9 +187,14 @@ fn allowed_evidence(text: &mut String, checks: &[CheckLine], paint: &Paint) {
 }
 
 /// The end of the headline of a pass, which is all that `--quiet` prints.
-fn caveat(verdict: Verdict, checks: &[CheckLine]) -> &'static str {
+fn caveat(verdict: Verdict, checks: &[CheckLine], requirements: &Requirements) -> &'static str {
+    let lacks_result = requirements.iter().any(|listed| {
+        listed.kind == RequirementKind::Application && matches!(listed.status, Status::NotChecked { .. })
+    });
     let has_findings = checks.iter().any(|check| !check.allowed.is_empty());
     match verdict {
+        Verdict::Pass if has_findings && lacks_result => " · with allowed findings · result not checked",
+        Verdict::Pass if lacks_result => " · result not checked",
         Verdict::Pass if has_findings => " · with allowed findings",
         Verdict::Pass if checks.iter().any(|check| !check.not_judged.is_empty()) => " · not all was judged",
         _ => "",
@@ -247,7 +255,7 @@ pub fn render_checked(checked: &Checked, color: bool, verbose: bool) -> String {
     let model = judged.model.map(|model| format!(" · model {model}")).unwrap_or_default();
     let operations = counted(judged.operations as u64, "operation");
     let lines = crate::checked::lines(judged);
-    let caveat = caveat(judged.verdict, &lines);
+    let caveat = caveat(judged.verdict, &lines, &judged.requirements);
     let _ = writeln!(text, "{}  {name}{model} · {operations}{caveat}", word(judged.verdict, &paint));
     allowed_summary(&mut text, &lines, (&judged.context, &Account::default()), &paint, verbose);
     if let Some(lag) = judged.lag {
@@ -308,7 +316,8 @@ impl Paint {
 
 fn headline(text: &mut String, report: &RunReport, paint: &Paint) {
     let word = word(report.verdict, paint);
-    let what = format!("{} · seed {}{}", report.title(), report.seed_text(), caveat(report.verdict, &report.checks));
+    let caveat = caveat(report.verdict, &report.checks, &report.timeline.requirements);
+    let what = format!("{} · seed {}{caveat}", report.title(), report.seed_text());
     let expected = match (report.verdict == report.expected, report.expected) {
         (true, Verdict::Pass) => format!("{} simulated", seconds(Duration::from_millis(report.simulated_ms))),
         (true, _) => "as expected".to_owned(),

@@ -79,6 +79,10 @@ pub struct Timeline {
     pub remarks: Vec<Remark>,
     /// Sorted. Empty in the timelines of releases up to 0.3.0.
     pub assumptions: Vec<crate::Assumption>,
+    /// What the run had to establish besides the checks of the cluster. [`crate::RunReport::requirements`] has the whole list.
+    /// Empty in the timelines of releases up to 0.4.0.
+    #[serde(skip_serializing_if = "checker::Requirements::is_empty")]
+    pub requirements: checker::Requirements,
     /// Why the run would be inconclusive without its violations.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<String>,

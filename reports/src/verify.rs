@@ -1,7 +1,7 @@
 //! The verdict on a build, as text, JSON and a page.
 
 use crate::CampaignReport;
-use crate::campaign_page::{GuaranteeLine, cells, guarantees, heads, page};
+use crate::campaign_page::{cells, guarantees, heads, page};
 use crate::text::{counted, number, wrapped};
 use broker_types::Mark;
 use maud::html;
@@ -112,13 +112,18 @@ impl Verification {
             text += &self.held();
             text.extend(self.limits().iter().map(|line| wrapped(line, 0) + "\n"));
         }
-        text.extend(campaign.remarks.iter().map(|line| wrapped(line, 0) + "\n"));
+        text.extend(campaign.unchecked().iter().chain(&campaign.remarks).map(|line| wrapped(line, 0) + "\n"));
         text
     }
 
-    /// An allowed finding is no case in which its guarantee has held.
     fn held(&self) -> String {
-        let held: BTreeMap<&str, u64> = guarantees(&self.campaign).iter().filter_map(GuaranteeLine::held).collect();
+        let cases_of = |listed: &checker::Requirement| match listed.status {
+            checker::Status::Held { cases } => Some((checker::CheckInfo::find(&listed.name)?.id, cases)),
+            _ => None,
+        };
+        let guarantees =
+            self.campaign.requirements.iter().filter(|listed| listed.kind == checker::RequirementKind::Guarantee);
+        let held: BTreeMap<&str, u64> = guarantees.filter_map(cases_of).collect();
         let [all, cases] =
             [(held.len() as u64, "guarantee"), (held.values().sum(), "case")].map(|(count, noun)| counted(count, noun));
         let line = |(check, phrase): &(&str, &str)| Some(format!("  {:>11}  {phrase}\n", number(*held.get(check)?)));
@@ -159,6 +164,7 @@ impl Verification {
             "build": self.build,
             "parts": self.parts,
             "gaps": self.campaign.gaps,
+            "requirements": self.campaign.requirements(),
             "guarantees": guarantees(&self.campaign),
             "faults_without_effect": self.campaign.faults_without_effect(),
             "marks_never_reached": self.marks_never_reached(),

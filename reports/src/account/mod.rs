@@ -170,6 +170,14 @@ impl Account {
         self.doubts.iter().find(|(other, _)| *other == kind).map(|(_, why)| *why)
     }
 
+    /// Takes away the total of a kind that nothing has counted, unless the run has found some all the same.
+    #[doc(hidden)]
+    pub fn mark_unmeasured(&mut self, kind: Kind) {
+        if self.worst(kind).is_none() && !self.unmeasured.contains(&kind) {
+            self.unmeasured.push(kind);
+        }
+    }
+
     /// Removes the cures that the settings of the run rule out.
     pub fn retain_cures(&mut self, is_possible: &dyn Fn(&Entry, Cure) -> bool) {
         for entry in &mut self.entries {

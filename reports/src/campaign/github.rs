@@ -55,7 +55,9 @@ pub fn github_summary(report: &CampaignReport) -> String {
         }
         text.push_str(&row);
     }
-    report.gaps.iter().chain(&report.remarks).for_each(|remark| text.push_str(&format!("\n{}\n", cell(remark))));
+    for remark in report.gaps.iter().chain(&report.unchecked()).chain(&report.remarks) {
+        let _ = writeln!(text, "\n{}", cell(remark));
+    }
     text
 }
 

@@ -81,6 +81,7 @@ pub fn junit(report: &CampaignReport) -> String {
         let _ = writeln!(xml, "  <testsuite name=\"{name}\" tests=\"1\" failures=\"0\">{case}</testsuite>");
     }
     xml += &kinds(report);
+    xml += &unchecked(report);
     xml += &assumptions(report);
     if !report.gaps.is_empty() {
         let failure = format!("<failure message=\"{}\"/>", escaped(&report.gaps.join(" ")));
@@ -90,6 +91,21 @@ pub fn junit(report: &CampaignReport) -> String {
     }
     xml.push_str("</testsuites>\n");
     xml
+}
+
+/// A suite with a skipped case for each thing that was not checked, and that a pass does not need.
+fn unchecked(report: &CampaignReport) -> String {
+    let case = |line: &String| {
+        format!("    <testcase classname=\"not-checked\" name=\"{}\"><skipped/></testcase>\n", escaped(line))
+    };
+    let cases: Vec<String> = report.unchecked().iter().map(case).collect();
+    match cases.len() {
+        0 => String::new(),
+        all => format!(
+            "  <testsuite name=\"not-checked\" tests=\"{all}\" failures=\"0\">\n{}  </testsuite>\n",
+            cases.concat()
+        ),
+    }
 }
 
 /// A suite with a skipped case for each assumption that can change the answer. Its output lists them all.

@@ -39,6 +39,7 @@ pub(super) fn verdict(report: &RunReport) -> Markup {
         p.question { (report.question) }
         @for reason in reason.iter().chain(&limits) { p.reason { (linked(reason)) } }
         @for line in crate::cause::check_output(report) { div { code { (line) } } }
+        @for line in report.unchecked_results() { p.notice.allowed { (line) } }
         @match &report.timeline.application[..] {
             [] => {}
             [only] => p.question { (only) },

@@ -521,6 +521,8 @@ pub struct ExploreArgs {
     /// `auto` reads them from Slurm, Kubernetes, GitLab, Buildkite or HyperQueue.
     #[arg(long, value_name = "I/N|auto", value_parser = parse_shard, env = "TRIAL_SHARD")]
     pub shard: Option<(u64, u64)>,
+    #[command(flatten)]
+    pub(crate) ci: CiArgs,
     /// The number of the campaign. Different campaigns use different seeds.
     #[arg(long, value_parser = parse_seed, default_value = "0", env = "TRIAL_CAMPAIGN")]
     pub campaign: u64,
@@ -569,6 +571,17 @@ pub struct MergeArgs {
     /// The folder for the page and the failed runs. Default: target/trial/.
     #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
     pub out: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) ci: CiArgs,
+}
+
+/// What ties a merge to the jobs before it.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct CiArgs {
+    /// Names one execution of your pipeline. Give the same ID to its shards and to `merge`, which then ignores the shards that
+    /// other executions have left in the folder.
+    #[arg(long, value_name = "ID", env = "TRIAL_CI_BUILD_ID", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(crate) ci_build_id: Option<String>,
 }
 
 /// `trial verify`.
@@ -581,6 +594,8 @@ pub struct VerifyArgs {
     /// Does only this share of the runs, as for `explore`. `merge` gives the verdict.
     #[arg(long, value_name = "I/N|auto", value_parser = parse_shard, requires = "out", conflicts_with = "corpus")]
     pub(crate) shard: Option<(u64, u64)>,
+    #[command(flatten)]
+    pub(crate) ci: CiArgs,
     /// Passes only if each changed line of Apache Kafka has run, with both sides of its conditions.
     #[arg(long, requires = "kafka")]
     pub(crate) all_changes: bool,
@@ -632,6 +647,9 @@ pub struct SettingArgs {
     /// Refuses a scenario if one run is estimated to need more memory. Default: 4GiB.
     #[arg(long, value_name = "SIZE", env = "TRIAL_MAX_MEMORY")]
     pub max_memory: Option<scenarios_file::Bytes>,
+    /// Ignores `fail-fast` in the scenario, so that a failed run reaches its final checks. --accept and --baseline imply it.
+    #[arg(long)]
+    pub(crate) run_to_end: bool,
     #[command(flatten)]
     pub(crate) broker: BrokerArgs,
 }

@@ -3,7 +3,7 @@
 //! A sum of timers would be a guess: a longer one can lose against another, or cause a further wait. So the seed runs again.
 
 use super::{ClientSpec, RunSpec};
-use checker::Verdict;
+use checker::RequirementKind;
 use reports::account::Entry;
 use reports::text::list;
 use reports::{AT_MOST, RunReport};
@@ -62,11 +62,8 @@ impl RunSpec {
         let values = list(&values.collect::<Vec<_>>());
         let gap =
             format!("the limits held only with our short defaults, such as {values}. With production's, {result}");
-        if report.verdict == Verdict::Pass {
-            report.reasons.push(gap.clone());
-            report.verdict = Verdict::Inconclusive;
-        }
-        report.timeline.gaps.push(gap);
+        report.timeline.requirements.add(RequirementKind::Limit.missing("production-defaults", &gap));
+        report.conclude();
         Ok(())
     }
 }

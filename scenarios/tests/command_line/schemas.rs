@@ -102,12 +102,9 @@ fn a_schema_rejects_missing_and_unknown_keys() {
     let schema = schema("run");
     assert!(schema.is_valid(&run));
     // The files of earlier releases lack these, and stay valid.
-    for key in run
-        .as_object()
-        .expect("an object")
-        .keys()
-        .filter(|key| !["commit", "allowed", "application", "account", "assumptions"].contains(&key.as_str()))
-    {
+    for key in run.as_object().expect("an object").keys().filter(|key| {
+        !["commit", "allowed", "application", "account", "assumptions", "requirements"].contains(&key.as_str())
+    }) {
         let mut less = run.clone();
         less.as_object_mut().expect("an object").remove(key);
         assert!(!schema.is_valid(&less), "without {key}");

@@ -38,7 +38,7 @@ const TRIAL_MAY_IMPORT: &[(&str, &[&str])] = &[
     ("scenarios-application", &["program", "machine", "agent", "file", "runner"]),
     ("scenarios-playground", &["file", "runner"]),
     ("scenarios-spec", &["program", "machine", "file", "runner", "apache", "application"]),
-    ("scenarios-search", &["program", "agent", "file", "runner", "apache", "application", "spec"]),
+    ("scenarios-search", &["program", "machine", "agent", "file", "runner", "apache", "application", "spec"]),
     (
         "scenarios-cli",
         &["program", "machine", "file", "runner", "apache", "application", "playground", "spec", "search"],

@@ -147,7 +147,10 @@ impl Assertions {
             }
         }
         out.checks.extend((!self.by_id.is_empty()).then_some(check));
-        out.gaps.extend(self.gap.iter().map(|why| format!("not all assertions were judged, because {why}")));
+        if let Some(why) = &self.gap {
+            let reason = format!("not all assertions were judged, because {why}");
+            out.requirements.add(checker::RequirementKind::Application.missing("all-assertions", &reason));
+        }
     }
 }
 
@@ -192,16 +195,16 @@ mod tests {
             ["false", "unreachable"]
         );
         assert_eq!(judged.marks.iter().map(|(_, held)| *held).collect::<Vec<_>>(), [0, 0, 1]);
-        assert!(judged.gaps.is_empty());
+        assert!(judged.requirements.is_empty());
     }
 
     #[test]
     fn writers_do_not_mix_and_what_cannot_be_read_is_a_gap() {
         let text = line("a", "always", [true; 3]);
-        assert!(judged(&[(1, &text[..9]), (2, &text), (1, &text[9..]), (2, &text[..9])]).gaps.is_empty());
+        assert!(judged(&[(1, &text[..9]), (2, &text), (1, &text[9..]), (2, &text[..9])]).requirements.is_empty());
         let many: String = (0..=MAX_IDS).map(|id| line(&id.to_string(), "always", [true; 3])).collect();
         for bad in ["no\n".to_owned(), text.replace("always", "often"), " ".repeat(MAX_ASSERTION_BYTES + 1), many] {
-            assert_eq!(judged(&[(1, &bad)]).gaps.len(), 1);
+            assert_eq!(judged(&[(1, &bad)]).requirements.gaps().len(), 1);
         }
     }
 
@@ -216,7 +219,11 @@ mod tests {
                     0,
                     &format!("{{\"antithesis_assert\":{{\"details\":{details},\"id\":\"a\",{fields}}}}}\n"),
                 )]);
-                assert_eq!((result.gaps.len(), result.checks[0].violations.is_empty()), (0, holds), "{details:.40}");
+                assert_eq!(
+                    (result.requirements.gaps().len(), result.checks[0].violations.is_empty()),
+                    (0, holds),
+                    "{details:.40}"
+                );
             }
         }
     }

@@ -128,10 +128,11 @@ impl Check {
 /// `doubt`: why the application may not be at fault.
 pub(super) fn judge(activity: &Activity, doubt: Option<&str>, out: &mut Judged) {
     let mut check = CheckResult::new(reports::OWN_CHECK);
+    let unchecked = |why: String| checker::RequirementKind::Application.missing(reports::OWN_CHECK, &why);
     // The last start can also destroy evidence, such as a state in memory.
     let outcome = if activity.is_cured() { &activity.last_check } else { &activity.check };
     let Some(Outcome { exit, tries, at, lines }) = outcome else {
-        out.gaps.push("the run ended before the check had a result".to_owned());
+        out.requirements.add(unchecked("the run ended before the check had a result".to_owned()));
         return out.checks.push(check);
     };
     let last = |count| {
@@ -143,15 +144,23 @@ pub(super) fn judge(activity: &Activity, doubt: Option<&str>, out: &mut Judged) 
     };
 
     match (exit, activity.notices.own_gaps()) {
-        (None, _) => out.gaps.push(format!("the check did not end within {CHECK_TIME:?}{}", last(1))),
+        (None, _) => out.requirements.add(unchecked(format!("the check did not end within {CHECK_TIME:?}{}", last(1)))),
         (Some(Exit::Code(0)), _) => {
             check.opportunity(1);
             out.lines.insert(0, format!("{CHECK_PASSED}{}.", last(SHOWN_AFTER_PASS).trim_end_matches('.')));
         }
-        (Some(Exit::NotStarted(why)), _) => out.gaps.push(format!("the check could not start: {why}")),
-        (Some(exit), _) if exit.is_refusal_of_shell() => out.gaps.push(format!("the check could not start{}", last(1))),
+        (Some(Exit::NotStarted(why)), _) => {
+            out.requirements.add(unchecked(format!("the check could not start: {why}")))
+        }
+        (Some(exit), _) if exit.is_refusal_of_shell() => {
+            out.requirements.add(unchecked(format!("the check could not start{}", last(1))))
+        }
         (Some(exit), Some(why)) => {
-            out.gaps.push(format!("the check {}{}. The simulation may be why: {why}", exit.phrase(), last(1)));
+            out.requirements.add(unchecked(format!(
+                "the check {}{}. The simulation may be why: {why}",
+                exit.phrase(),
+                last(1)
+            )));
         }
         (Some(exit), None) => {
             let first = format!("the check {}{}", exit.phrase(), last(1));

@@ -38,6 +38,7 @@ mod profile;
 mod progress;
 mod recording;
 mod refusal;
+mod requirements;
 mod results;
 pub mod same_result;
 mod script;

@@ -1,9 +1,10 @@
 //! `--expect same-result`: each key must end with the value that it has without faults.
 
+use super::requirements::SAME_RESULT;
 pub use super::results::{Last, Reference, Results};
 use super::{Feed, Finished, Judged, Seen};
 use broker_types::lean::{LeanMap, LeanSet};
-use checker::{CheckResult, Isolation, OpKind, Verdict};
+use checker::{CheckResult, Isolation, OpKind, RequirementKind, Verdict};
 use reports::text::counted;
 
 /// The most keys in the evidence.
@@ -82,9 +83,12 @@ pub(super) fn results(feed: &Feed, seen: &Seen<'_>) -> (Results, u64) {
 pub(super) fn judge(results: &Results, reference: &Reference, doubt: Option<&str>, out: &mut Judged) {
     let expected = match reference {
         Ok(expected) => expected,
-        Err(why) => return out.gaps.push(format!("the result cannot be compared, because {why}")),
+        Err(why) => {
+            let reason = format!("the result cannot be compared, because {why}");
+            return out.requirements.add(RequirementKind::Application.missing(SAME_RESULT, &reason));
+        }
     };
-    let (mut check, differences) = (CheckResult::new("same-result"), differences(results, expected));
+    let (mut check, differences) = (CheckResult::new(SAME_RESULT), differences(results, expected));
     check.opportunity(expected.len() as u64);
 
     let mut lines = differences

@@ -1,9 +1,12 @@
 //! The verdict on outside clients and their command.
 
 use super::copies::{Due, Shortfall};
+use super::requirements::COPIES_COMPLETE;
 use super::{Activity, Ending, Judged, Seen, check, same_result};
 use super::{Exit, Outside, Stop};
-use checker::{CheckResult, Reason};
+use checker::RequirementKind::Application;
+use checker::{CheckResult, Reason, Requirement};
+use reports::account::Kind;
 use reports::text::{counted, moment};
 use scenarios_runner::run::NOT_REPEATABLE;
 use std::time::Duration;
@@ -31,13 +34,42 @@ fn doubt(seen: &Seen<'_>, cluster_failed: bool) -> Option<&'static str> {
 
 impl Outside {
     pub(super) fn verdict(&self, seen: &Seen<'_>, cluster_failed: bool) -> Judged {
-        let (mut activity, goal, doubt) = (self.activity(), &self.plan.goal, doubt(seen, cluster_failed));
-        let mut judged = Judged {
-            gaps: activity.gaps.clone(),
-            lines: self.opening(&activity),
-            entries: seen.replaced_records(),
-            ..Judged::default()
+        let goal = &self.plan.goal;
+        let mut judged = self.run_checks(seen, cluster_failed);
+        let unfinished = match judged.gaps.last() {
+            Some(gap) => gap.clone(),
+            None if seen.ctx.incomplete.is_some() => {
+                "the run ended before the application's result was read".to_owned()
+            }
+            None => "the application did not finish its work".to_owned(),
         };
+        goal.settle(self.plan.has_command, &unfinished, &mut judged);
+        judged.gaps.splice(..0, self.activity().gaps.clone());
+
+        let has_input = goal.feed.is_some() || self.is_system();
+        let has_assertions = judged.checks.iter().any(|check| check.id == "assertions");
+        let advice = match () {
+            () if goal.judges_result() => None,
+            () if has_input => Some("the result of the application was not judged; add --check"),
+            () if self.plan.has_command && !has_assertions => {
+                Some("only the exit code of the application was judged; --copies or --check judges its result")
+            }
+            () => None,
+        };
+        judged.requirements.extend(advice.map(|reason| Application.skipped("result", reason)));
+
+        // Only the comparison of input and output counts the records that an application drops or repeats.
+        let is_counted = |listed: &Requirement| listed.name == COPIES_COMPLETE && listed.gap().is_none();
+        if has_input && !judged.requirements.iter().any(is_counted) {
+            judged.uncounted = vec![Kind::Lost, Kind::WrittenTwice];
+        }
+        judged
+    }
+
+    fn run_checks(&self, seen: &Seen<'_>, cluster_failed: bool) -> Judged {
+        let (mut activity, goal, doubt) = (self.activity(), &self.plan.goal, doubt(seen, cluster_failed));
+        let mut judged =
+            Judged { lines: self.opening(&activity), entries: seen.replaced_records(), ..Judged::default() };
         activity.assertions.judge(&|index| self.who(index), &mut judged);
         let Some(ending) = &activity.ending.clone() else { return judged };
 
@@ -72,6 +104,8 @@ impl Outside {
             _ => failed,
         };
 
+        let without_copy = short.as_ref().map(|short| short.missing.clone());
+
         // A gap of the simulation may have kept the command from working, and then the run shows nothing about it.
         let problem = failed.clone().or_else(|| Some(format!("{} have no copy", short.as_ref()?.missing)));
         let unjudged =
@@ -88,6 +122,11 @@ impl Outside {
             );
         }
         judged.gaps.extend(unjudged.filter(|_| notices.failure.is_none()).or(gap));
+        if let Some(missing) = without_copy {
+            // The check of the copies passes if none of the missing ones was due yet.
+            let reason = judged.gaps.last().cloned().unwrap_or(format!("the run ended while {missing} had no copy"));
+            judged.requirements.add(Application.missing(COPIES_COMPLETE, &reason));
+        }
 
         if let Some(feed) = goal.feed.as_ref().filter(|_| goal.compares_results() && due != Due::None && is_readable) {
             let (results, keyless) = same_result::results(feed, seen);
@@ -99,8 +138,6 @@ impl Outside {
         }
         if goal.has_check {
             check::judge(&activity, doubt, &mut judged);
-        } else if goal.feed.as_ref().map_or(self.is_system(), |feed| feed.guarantee.is_none()) {
-            judged.lines.push("The result of the application was not judged; add --check.".to_owned());
         }
         judged.assumptions.extend(activity.first_offsets.assumptions());
         judged.assumptions.extend(activity.habits.unsupported_requests());

@@ -10,7 +10,7 @@ const KAFKA: &str = "kafka upgrade-to patch baseline changes-since cold-jvm no-a
 
 /// A flag has the same heading in each command. `--` stands for the application's command.
 const HEADINGS: [(&str, &str); 6] = [
-    ("Settings", "set config compare max-memory"),
+    ("Settings", "set config compare max-memory run-to-end"),
     ("Apache Kafka", KAFKA),
     ("Your application", "-- simulated system check topic copies expect feed rate input records null-marker"),
     ("Your application", "instances restarts quiet-time time-limit no-kills tls user"),

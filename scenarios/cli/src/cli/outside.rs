@@ -84,6 +84,8 @@ pub struct HuntArgs {
     /// from Slurm, Kubernetes, GitLab, Buildkite or HyperQueue.
     #[arg(long, value_name = "I/N|auto", value_parser = parse_shard)]
     pub(crate) shard: Option<(u64, u64)>,
+    #[command(flatten)]
+    pub(crate) ci: super::CiArgs,
     /// How often each kind of failure is tried with its faults, and without them.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=1000))]
     pub tries: u64,

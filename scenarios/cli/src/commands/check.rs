@@ -5,7 +5,7 @@ mod input;
 use super::color;
 use super::recorded::{PAGE, RESULTS, folder_of};
 use crate::cli::{CheckArgs, Common, Format};
-use checker::{Conventions, Judged, Model, Options, Verdict, judge_text};
+use checker::{Conventions, Judged, Model, Options, Requirements, Verdict, judge_text};
 use reports::Checked;
 use scenarios_file::Bytes;
 use std::io::Write;
@@ -35,10 +35,11 @@ pub(super) fn check(args: &CheckArgs, common: &Common) -> ExitCode {
     if common.format == Format::Json {
         outln!("{:#}", reports::check_json(&histories));
     }
-    let codes: Vec<u8> = histories.iter().map(Checked::exit_code).collect();
-    let worst =
-        [super::INVALID_FILE, super::VIOLATED, super::INCONCLUSIVE].into_iter().find(|code| codes.contains(code));
-    worst.map_or(ExitCode::SUCCESS, ExitCode::from)
+    if histories.iter().any(|checked| checked.judged.is_err()) {
+        return ExitCode::from(super::INVALID_FILE);
+    }
+    let judged = histories.into_iter().filter_map(|checked| checked.judged.ok());
+    ExitCode::from(judged.flat_map(|judged| judged.requirements).collect::<Requirements>().exit_code())
 }
 
 /// Judges a history. For the folder of a run, adds the results that its history cannot repeat.

@@ -38,7 +38,8 @@ pub(super) fn report(finished: io::Result<Option<String>>, report: &mut reports:
     match finished {
         Ok(sentence) => report.remarks.extend(sentence),
         Err(ref error) => {
-            report.gaps.push(format!("The corpus could not be saved: {error}"));
+            let reason = format!("The corpus could not be saved: {error}");
+            report.require([checker::RequirementKind::Runs.missing("corpus", &reason)]);
             return Some(TRY_AGAIN);
         }
     }

@@ -1,9 +1,10 @@
 //! `trial doctor`.
 
 use super::explore::{jobs, select};
-use super::{NOT_DETERMINISTIC, NOTHING_SELECTED};
 use crate::cli::{Common, DoctorArgs, Format};
 use broker_types::lean::LeanSort;
+use checker::RequirementKind::Determinism;
+use checker::Requirements;
 use scenarios_application::outside::Finished;
 use scenarios_runner::run::Options;
 use scenarios_search::explore::{Named, in_parallel, seed_of};
@@ -63,7 +64,6 @@ pub(super) fn doctor(args: &DoctorArgs, common: &Common) -> ExitCode {
     });
     pairs.lean_sort_by(|a, b| (&a.scenario, a.seed).cmp(&(&b.scenario, b.seed)));
     let equal = pairs.iter().filter(|pair| pair.difference.is_none()).count();
-    let well = canaries.iter().all(|canary| canary.ok);
     if text {
         outln!("{equal} of {} runs were the same in another process", pairs.len());
     } else {
@@ -84,11 +84,15 @@ pub(super) fn doctor(args: &DoctorArgs, common: &Common) -> ExitCode {
         });
         outln!("{value:#}");
     }
-    match () {
-        () if pairs.is_empty() => ExitCode::from(NOTHING_SELECTED),
-        () if well && equal == pairs.len() => ExitCode::SUCCESS,
-        () => ExitCode::from(NOT_DETERMINISTIC),
-    }
+
+    let failed = canaries.iter().filter(|canary| !canary.ok);
+    let mut requirements: Requirements =
+        failed.map(|canary| Determinism.violated(canary.name, &canary.detail)).collect();
+    requirements.extend(pairs.iter().map(|pair| match &pair.difference {
+        Some(difference) => Determinism.violated(&pair.scenario, difference),
+        None => Determinism.held(&pair.scenario, 1),
+    }));
+    ExitCode::from(requirements.exit_code())
 }
 
 /// Runs every scenario with every seed in two processes. Calls `on_pair` for each pair when it is done.

@@ -10,7 +10,7 @@ pub(super) use choose::select;
 
 use super::selection::selected_bug;
 use super::signals::signals;
-use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, USAGE, corpus};
+use super::{NOTHING_SELECTED, TRY_AGAIN, USAGE, corpus};
 use crate::cli::{Common, ExploreArgs};
 use execute::{Execution, signal_code};
 use keep::Keeper;
@@ -20,7 +20,7 @@ use scenarios_application::outside::guests::Application;
 use scenarios_file::Scenario;
 use scenarios_search::corpus::Search;
 use scenarios_search::explore::shard::{Header, Writer};
-use scenarios_search::explore::{Executor, Plan, Record, Repeated, Scenarios, Source, Summary, crash_points};
+use scenarios_search::explore::{Executor, Named, Plan, Record, Repeated, Scenarios, Source, Summary, crash_points};
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -61,9 +61,12 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, E
         keeper.as_ref().map(|keeper| keeper.keep(&summary, |witness| source.spec(witness.k))).unwrap_or_default();
     let mut report = summary.report_of(&plan.identity(), &folders, ended_early.is_some());
     keeper.iter().for_each(|keeper| keeper.keep_worst(&mut report, &*source));
+    if ended_early.is_none() {
+        report.require(summary.missing_runs(&plan.identity(), args.time.is_some()));
+    }
     let unsaved = corpus::report(search.map_or(Ok(None), |search| search.finish()), &mut report);
 
-    publish::print(&report, &summary.json_of(&plan.identity(), &folders, ended_early.is_some()), common.format);
+    publish::print(&report, summary.json_of(&plan.identity(), &folders, ended_early.is_some()), common.format);
     if let Some(dir) = dir {
         // Shards can share the folder of `--out`.
         let title = match plan.shard {
@@ -72,15 +75,15 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, E
         };
         publish::save_page(dir, &title, &reports::campaign_page(&publish::title(&plan.identity()), &report), common);
     }
-    Ok(ExitCode::from(ended_early.unwrap_or(match summary.exit_code() {
-        0 if !report.gaps.is_empty() => unsaved.unwrap_or(INCONCLUSIVE),
-        code => code,
-    })))
+    Ok(ended_early.map_or_else(|| publish::exit_code(&report, unsaved), ExitCode::from))
 }
 
 fn plan(args: &ExploreArgs, application: Option<&Application>, common: &Common) -> Result<Plan, ExitCode> {
     let bug = selected_bug(args.bug.as_deref())?;
-    let scenarios = choose::select_with_settings(args, application, common)?;
+    let mut scenarios = choose::select_with_settings(args, application, common)?;
+    if args.gate.is_given() {
+        scenarios.iter_mut().for_each(Named::run_to_end);
+    }
     let settings: Vec<_> = args
         .compare
         .iter()
@@ -143,7 +146,9 @@ fn run(
 ) -> Result<(Summary, Option<u8>), ExitCode> {
     let dir = publish::folder(args.out.as_deref(), common).map(Path::to_owned);
     let gate = super::gate::read(&args.gate, &args.settings.broker)?;
-    let executor = Executor::new(source.clone(), Repeated::Some, args.failures.hang_after, dir).with_gate(gate.clone());
+    let mut executor =
+        Executor::new(source.clone(), Repeated::Some, args.failures.hang_after, dir).with_gate(gate.clone());
+    executor.lists_dependencies = args.out.is_some();
     let (mut summary, mut execution) = (Summary::default(), Execution::new(plan, executor));
     execution.out.clone_from(&args.out);
     if args.fail_fast {
@@ -165,13 +170,11 @@ fn run(
             search.iter().for_each(|search| search.continue_after(&record));
         }
     };
-    let mut writer =
-        args.out.as_ref().map(|dir| Writer::open(dir, &Header::of(plan, &arguments)?, earlier)).transpose().map_err(
-            |error| {
-                eprintln!("trial: {}", in_file(error));
-                ExitCode::from(USAGE)
-            },
-        )?;
+    let mut writer = None;
+    if let Some(dir) = &args.out {
+        let header = Header::of(plan, &arguments).map_err(|error| super::refuse(&in_file(error).to_string()))?;
+        writer = Some(super::shards::open(dir, &header, &application.cloned().into(), (&args.ci, common), earlier)?);
+    }
     if !common.quiet {
         announce(plan, summary.runs);
     }

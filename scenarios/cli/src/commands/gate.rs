@@ -16,6 +16,13 @@ fn read_accepted(path: &Path) -> Result<Accepted, String> {
     Accepted::parse(&String::from_utf8_lossy(&bytes))
 }
 
+impl GateArgs {
+    /// Whether some failures may be tolerated.
+    pub(super) fn is_given(&self) -> bool {
+        self.baseline.is_some() || self.accept.is_some()
+    }
+}
+
 /// Makes the baseline the default of `--changes-since`. It is part of each run's command, because watched methods change a run.
 pub(super) fn watch_changes(args: &GateArgs, tested: &mut BrokerArgs) {
     if tested.tuning.changes_since.is_none() && !tested.tuning.no_agent {

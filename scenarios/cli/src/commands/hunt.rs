@@ -7,7 +7,7 @@ use super::explore::{jobs_for, publish};
 use super::selection::selected_bug;
 use super::settings::Settings;
 use super::signals::signals;
-use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, corpus, guests, progress, recorded};
+use super::{NOTHING_SELECTED, TRY_AGAIN, corpus, guests, progress, recorded};
 use crate::cli::{Common, HuntArgs, Progress};
 use scenarios_application::serve::{Command, Destination, Service};
 use scenarios_file::Scenario;
@@ -41,14 +41,12 @@ pub(super) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCod
     }
 
     let identity = Identity { is_hunt: true, ..plan.identity() };
-    let writer = args.shard.map(|_| open_shard(&hunter, &plan)).transpose();
-    let writer = writer
-        .map_err(|error| super::refuse(&format!("{}: {error}", Writer::path(&hunter.dir, &identity).display())))?;
+    let writer = args.shard.map(|_| open_shard(&hunter, &plan, args, common)).transpose()?;
     let summary = search(&hunter, &plan, writer, args, common).map_err(|why| {
         eprintln!("trial: {why}");
         ExitCode::from(TRY_AGAIN)
     })?;
-    Ok(finish(&hunter, &identity, &summary, common))
+    Ok(finish(&hunter, &identity, &summary, args, common))
 }
 
 fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
@@ -110,12 +108,13 @@ fn plan(hunter: &Hunter, args: &HuntArgs) -> Plan {
     }
 }
 
-fn open_shard(hunter: &Hunter, plan: &Plan) -> io::Result<Writer> {
+fn open_shard(hunter: &Hunter, plan: &Plan, args: &HuntArgs, common: &Common) -> Result<Writer, ExitCode> {
     // Shards belong together only if they draw the same faults for the same command. The path of their Kafka may differ.
     let (_, arguments) = RunSpec { scenario: Scenario::default(), ..hunter.base.clone() }.command_around_name();
-    let mut header = Header::of(plan, &format!("{} {arguments}", hunter.may_restart))?;
+    let mut header = Header::of(plan, &format!("{} {arguments}", hunter.may_restart))
+        .map_err(|error| super::refuse(&error.to_string()))?;
     header.plan.is_hunt = true;
-    Writer::open(&hunter.dir, &header, drop)
+    super::shards::open(&hunter.dir, &header, &hunter.base.clients, (&args.ci, common), drop)
 }
 
 /// One run without faults, the others if that one passes, and then the reduction of each kind of failure.
@@ -141,7 +140,8 @@ fn search(
         return Ok(summary);
     }
     let draws = Arc::new(Draws::new(hunter.clone(), &run));
-    let executor = Executor::new(draws.clone(), Repeated::None, args.hang_after, Some(hunter.dir.clone()));
+    let mut executor = Executor::new(draws.clone(), Repeated::None, args.hang_after, Some(hunter.dir.clone()));
+    executor.lists_dependencies = writer.is_some();
     let first = executor.record(0, &spec, run, real_time() - begun);
     let mut store = |record: &Record| writer.as_mut().map_or(Ok(()), |writer| writer.add(record));
     store(&first)?;
@@ -169,21 +169,21 @@ fn search(
     Ok(summary)
 }
 
-fn finish(hunter: &Hunter, plan: &Identity, summary: &Summary, common: &Common) -> ExitCode {
+fn finish(hunter: &Hunter, plan: &Identity, summary: &Summary, args: &HuntArgs, common: &Common) -> ExitCode {
     let folders = summary.failures.iter().map(|(signature, failure)| (signature, hunter.folder(failure.witness.seed)));
     let folders = folders.filter(|(_, folder)| folder.join(recorded::PAGE).exists());
     let folders = folders.map(|(signature, folder)| (signature.clone(), folder.display().to_string())).collect();
 
     let signal = signal_code(&hunter.signal);
     let mut report = summary.report_of(plan, &folders, signal.is_some());
+    if signal.is_none() {
+        report.require(summary.missing_runs(plan, args.time.is_some()));
+    }
     let unsaved = corpus::report(hunter.guide.as_deref().map(Guide::finish).transpose(), &mut report);
-    publish::print(&report, &summary.json_of(plan, &folders, signal.is_some()), common.format);
+    publish::print(&report, summary.json_of(plan, &folders, signal.is_some()), common.format);
     // Shards can share their folder.
     let title = if let (shard, of @ 2..) = plan.shard { format!("shard {shard} of {of}") } else { "hunt".to_owned() };
     publish::save_page(&hunter.dir, &title, &reports::campaign_page("hunt", &report), common);
 
-    ExitCode::from(match summary.exit_code() {
-        0 | NOTHING_SELECTED if !report.gaps.is_empty() => signal.or(unsaved).unwrap_or(INCONCLUSIVE),
-        code => code,
-    })
+    publish::exit_code(&report, signal.or(unsaved))
 }

@@ -7,7 +7,9 @@ use super::explore::publish;
 use super::{INCONCLUSIVE, INVALID_FILE, NOTHING_SELECTED, STALE};
 use crate::cli::{Common, MergeArgs};
 use broker_types::lean::{LeanMap, LeanSet};
-use scenarios_search::explore::shard::{End, Header, Reader, is_shard};
+use checker::RequirementKind;
+use scenarios_machine::Dependencies;
+use scenarios_search::explore::shard::{End, Header, Reader, is_shard, refusal_of};
 use scenarios_search::explore::{Identity, Record, Reduction, Summary};
 use scenarios_search::rerun::OtherRun;
 use scenarios_search::verify::Parts;
@@ -39,14 +41,27 @@ fn rank(record: &Record, hash: u64) -> Rank {
 pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitCode> {
     let corpora = args.corpus.as_deref().map(|dir| super::corpus::merge(&args.dirs, dir, common.quiet)).transpose()?;
     let files = files(&args.dirs, &corpora.unwrap_or_default())?;
-    if files.is_empty() {
-        return Ok(ExitCode::SUCCESS);
-    }
+    let files = match &args.ci.ci_build_id {
+        Some(id) => of_ci_build(files, id)?,
+        // Only corpora were merged.
+        None if files.is_empty() => return Ok(ExitCode::SUCCESS),
+        None => files,
+    };
 
     let plan = common_plan(&files)?;
     let (mut copies, mut finished, mut reductions) = (LeanMap::new(), LeanMap::new(), Vec::new());
+    let mut dependencies = Dependencies::default();
     for file in &files {
         let (reader, end) = read(file, |record, hash| choose(&mut copies, record, hash))?;
+        dependencies.absorb(&reader.dependencies, usize::MAX);
+        if let Some(changed) = dependencies.first_conflict() {
+            let changed = broker_types::OneLine(changed);
+            let advice = "give all shards the same files, and run them again";
+            return Err(invalid(
+                file,
+                format!("it cannot be merged, because {changed} differs between runs; {advice}"),
+            ));
+        }
         *finished.entry(reader.header.plan.shard.0).or_insert(false) |= end == End::Finished;
         reductions.extend(reader.reductions.into_iter().map(|reduction| (reduction, file)));
     }
@@ -70,8 +85,17 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
         None if plan.is_hunt => (summary.report_of(&plan, &folders, false), "`hunt` command repeats"),
         None => (summary.report_of(&plan, &folders, false), "`explore` command continues"),
     };
-    report.gaps.extend(sentence(&missing, shards, "missing"));
-    report.gaps.extend(sentence(&unfinished, shards, &format!("unfinished; the same {advice} a shard")));
+    let of_shards = [
+        sentence(&missing, shards, "missing"),
+        sentence(&unfinished, shards, &format!("unfinished; the same {advice} a shard")),
+    ];
+    let gaps: Vec<String> =
+        of_shards.into_iter().flatten().chain(files.iter().find_map(|file| refusal(file))).collect();
+    report.require(gaps.iter().map(|gap| RequirementKind::Runs.missing("shards", gap)));
+    if gaps.is_empty() && parts.is_none() {
+        // A finished shard lacks runs only if its time was over.
+        report.require(summary.missing_runs(&plan, true));
+    }
     let of_sides = report.accounts.values_mut().filter(|_| !plan.compared.is_empty());
     // The folders of a hunt have reduced runs, even where their seed is that of the worst one.
     for side in of_sides.chain([&mut report.account]).filter(|_| !plan.is_hunt) {
@@ -86,18 +110,50 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
     value["missing_shards"] = json!(missing);
     value["unfinished_shards"] = json!(unfinished);
     if let Some(parts) = parts {
-        let (verification, code) = parts.verdict(&plan, &summary, report);
+        let verification = parts.verdict(&plan, &summary, report);
         super::verify::print(&verification, value, dir, common);
-        return Ok(ExitCode::from(code));
+        return Ok(ExitCode::from(verification.campaign.exit_code()));
     }
-    publish::print(&report, &value, common.format);
+    publish::print(&report, value, common.format);
     if let Some(dir) = dir {
         publish::save_page(dir, &title, &reports::campaign_page(&heading, &report), common);
     }
-    Ok(ExitCode::from(match summary.exit_code() {
-        0 | NOTHING_SELECTED if !report.gaps.is_empty() => INCONCLUSIVE,
-        code => code,
-    }))
+    Ok(ExitCode::from(report.exit_code()))
+}
+
+/// The shards that a command with this `--ci-build-id` has begun or continued last.
+fn of_ci_build(files: LeanSet<PathBuf>, id: &str) -> Result<LeanSet<PathBuf>, ExitCode> {
+    let mut own = LeanSet::new();
+    for file in files {
+        let mut reader = Reader::open(&file).map_err(|error| invalid(&file, error))?;
+        reader.runs(&mut |_, _| {}).map_err(|error| invalid(&file, error))?;
+        if reader.ci_build_id.as_deref() == Some(id) {
+            own.insert(file);
+        } else {
+            eprintln!("note: {} is left out, because it has another --ci-build-id", file.display());
+        }
+    }
+    if own.is_empty() {
+        eprintln!(
+            "trial: no shard has --ci-build-id {}, so there is no verdict; see the logs of its jobs",
+            broker_types::OneLine(id)
+        );
+        return Err(ExitCode::from(INCONCLUSIVE));
+    }
+    Ok(own)
+}
+
+/// Why the results in this file may not be the ones that were asked for.
+fn refusal(file: &Path) -> Option<String> {
+    let note = refusal_of(file);
+    note.exists().then(|| {
+        format!(
+            "{} has the results of an earlier campaign: a later command asked for another one, and did not run. \
+             Give that command another --out, or delete {} to merge the earlier campaign.",
+            file.display(),
+            note.display()
+        )
+    })
 }
 
 /// Shows each failure of a hunt by the shard that has reduced it furthest. Without `dir`, its folder stays beside that shard.

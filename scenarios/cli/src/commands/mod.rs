@@ -28,6 +28,7 @@ mod scenario;
 mod selection;
 mod serve;
 mod settings;
+mod shards;
 mod shrink;
 mod signals;
 mod stored;
@@ -45,10 +46,7 @@ use std::process::ExitCode;
 
 // Exit codes; `trial --help` explains them.
 pub(crate) const USAGE: u8 = 2;
-pub(crate) const NOTHING_SELECTED: u8 = 4;
-pub(crate) const VIOLATED: u8 = 10;
-pub(crate) const INCONCLUSIVE: u8 = 11;
-pub(crate) const NOT_DETERMINISTIC: u8 = 12;
+pub(crate) use checker::exit::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, VIOLATED};
 pub(crate) const STALE: u8 = 13;
 pub(crate) const INVALID_FILE: u8 = 14;
 pub(crate) const TRY_AGAIN: u8 = 75;

@@ -143,7 +143,7 @@ pub(super) fn publish(report: &RunReport, common: &Common, folder: Option<&PathB
         (Done { k: 0, scenario, seed: report.seed, ending, compared: None, command, took }, Summary::default());
     summary.take(&done);
     let folders = folder.map(|folder| (done.signature(), folder.display().to_string())).into_iter().collect();
-    super::explore::publish::print(&summary.report(&folders, false), &serde_json::Value::Null, common.format);
+    super::explore::publish::print(&summary.report(&folders, false), serde_json::Value::Null, common.format);
 }
 
 pub(super) fn print(report: &RunReport, common: &Common, colored: bool) {

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 pub(super) struct Settings {
     no_agent: bool,
+    run_to_end: bool,
     overrides: Overrides,
     max_memory: Bytes,
     pub(super) software: Software,
@@ -36,6 +37,7 @@ impl Settings {
         if let Some(limit) = args.max_memory {
             flags.extend(["--max-memory".to_owned(), limit.to_string()]);
         }
+        flags.extend(args.run_to_end.then(|| "--run-to-end".to_owned()));
         let software = software(&args.broker)?;
         if let Some((kafka, newer)) = Apache::of(&software).and_then(|kafka| Some((kafka.clone(), kafka.newer()?))) {
             let dropped: Vec<&str> =
@@ -49,6 +51,7 @@ impl Settings {
             software,
             flags,
             no_agent: args.broker.tuning.no_agent,
+            run_to_end: args.run_to_end,
         })
     }
 
@@ -75,6 +78,7 @@ impl Settings {
     /// The exit code, after the error was printed.
     pub(super) fn apply(&self, named: &str, scenario: &mut Scenario, until: Option<Duration>) -> Result<(), ExitCode> {
         scenario.cluster.software = self.software.clone();
+        scenario.run.fail_fast &= !self.run_to_end;
         if self.overrides.kept_by_swarm().is_some() && is_swarm(named) {
             // The draw has them already, exactly as in a campaign.
             self.describe(scenario);

@@ -5,17 +5,17 @@ use super::explore::keep::Keeper;
 use super::explore::{jobs_for, publish};
 use super::selection::selected_bug;
 use super::signals::signals;
-use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, corpus};
+use super::{NOTHING_SELECTED, TRY_AGAIN, corpus};
 use crate::cli::{BrokerArgs, Common, Format, VerifyArgs};
 use reports::text::counted;
 use reports::verify::Verification;
 use scenarios_apache::Apache;
 use scenarios_file::Software;
 use scenarios_search::explore::gate::Gate;
-use scenarios_search::explore::shard::{Header, Writer};
+use scenarios_search::explore::shard::Header;
 use scenarios_search::explore::{Executor, Identity, Named, Plan, Record, Repeated, Source, Summary, Witness, seed_of};
 use scenarios_search::verify::{Index, Parts, Set, outcomes_folder};
-use scenarios_spec::RunSpec;
+use scenarios_spec::{ClientSpec, RunSpec};
 use serde_json::Value;
 use std::io::{self, Write};
 use std::path::Path;
@@ -58,6 +58,9 @@ fn choose(args: &VerifyArgs, software: &Software, index: Index) -> Result<Set, E
     if set.needed() == 0 {
         eprintln!("trial: this broker can run none of the scenarios");
         return Err(ExitCode::from(NOTHING_SELECTED));
+    }
+    if args.gate.is_given() {
+        set.run_to_end();
     }
     if let Some(dir) = &args.corpus {
         let scenarios = vec![Named::swarm().on(software)];
@@ -114,7 +117,7 @@ fn run(
     let executor = Executor::new(call.set.clone(), Repeated::Some, args.failures.hang_after, dir);
     let mut execution = Execution::new(&call.plan, executor.with_gate(call.gate.clone()));
     execution.out.clone_from(&args.out);
-    execution.has_enough = |summary| ![0, NOTHING_SELECTED, INCONCLUSIVE].contains(&summary.exit_code());
+    execution.has_enough = |summary| Parts::has_failed(summary.exit_code());
 
     let mut summary = Summary::default();
     let mut writer = None;
@@ -128,8 +131,7 @@ fn run(
                 parts.add(&record);
             }
         };
-        let refuse = |error| super::refuse(&format!("{}: {error}", Writer::path(dir, &call.identity).display()));
-        writer = Some(Writer::open(dir, &header, earlier).map_err(refuse)?);
+        writer = Some(super::shards::open(dir, &header, &ClientSpec::Workloads, (&args.ci, common), earlier)?);
     }
 
     if !common.quiet && call.plan.runs != Some(0) {
@@ -181,9 +183,9 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let mut campaign = summary.report(&folders, signal.is_some());
     corpus::report(call.set.search.as_ref().map_or(Ok(None), |search| search.finish()), &mut campaign);
 
-    let (verification, code) = parts.verdict(&call.identity, &summary, campaign);
+    let verification = parts.verdict(&call.identity, &summary, campaign);
     print(&verification, summary.json_of(&call.identity, &folders, signal.is_some()), dir, common);
-    Ok(ExitCode::from(signal.unwrap_or(code)))
+    Ok(ExitCode::from(signal.unwrap_or(verification.campaign.exit_code())))
 }
 
 /// `campaign` has the runs of all parts. The page goes into `dir`.
@@ -199,7 +201,7 @@ pub(super) fn print(verification: &Verification, mut campaign: Value, dir: Optio
         Format::Junit | Format::Github => {
             let mut report = verification.campaign.clone();
             report.remarks.extend(verification.changes.as_ref().map(|changes| changes.sentence("The runs")));
-            publish::print(&report, &Value::Null, common.format);
+            publish::print(&report, Value::Null, common.format);
         }
         _ if common.quiet => outln!("{}", verification.headline()),
         _ => out!("{}", verification.text()),

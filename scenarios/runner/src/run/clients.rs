@@ -82,7 +82,11 @@ impl Seen<'_> {
 #[derive(Default)]
 pub struct Judged {
     pub checks: Vec<CheckResult>,
-    /// Why the run cannot pass.
+    /// What the user has asked of the application, with the results of `checks`.
+    pub requirements: checker::Requirements,
+    /// The kinds of harm that the application can cause, and that no check has counted.
+    pub uncounted: Vec<Kind>,
+    /// Why the run cannot pass, whatever its checks find.
     pub gaps: Vec<String>,
     /// Sentences for the report.
     pub lines: Vec<String>,

@@ -12,7 +12,8 @@ use broker_types::CoordinatorKind;
 use broker_types::lean::{LeanCollect, LeanSet, LeanSort};
 use checker::cite;
 use checker::{
-    CheckOutcome, CheckResult, Context, History, Isolation, OpKind, Outcome, Progress, Read, SimTime, Verdict,
+    CheckOutcome, CheckResult, Context, History, Isolation, OpKind, Outcome, Progress, Read, RequirementKind,
+    Requirements, SimTime,
 };
 use reports::account::{Account, Kind};
 use reports::{CheckLine, ClientResults, Lag, RunReport, Timeline};
@@ -64,16 +65,18 @@ pub(super) fn judge(
     // Clients are not blamed for what a broken cluster did to them.
     let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
     let seen = Seen { history: &history, details: &details, ctx: &evidence.context };
-    let Judged { checks: of_application, mut gaps, lines, caveats, entries, marks, assumptions: mut assumed } =
-        clients.judge(&seen, cluster_failed);
-    checks.extend(of_application);
+    let judged = clients.judge(&seen, cluster_failed);
+    let Judged { lines, caveats, entries, marks, assumptions: mut assumed, .. } = judged;
+    checks.extend(judged.checks);
     let (of_threads, about_agent) = evidence.shared.threads(|threads| (threads.check(), threads.assumptions()));
     assumed.extend(about_agent);
     checks.extend(of_threads);
+    let mut requirements = Requirements::default();
     if let Some(cut) = evidence.cut {
         cut.mark(&mut checks);
-        gaps.insert(0, cut.reason());
+        requirements.add(RequirementKind::Runs.missing(checker::WORK_LIMIT, &cut.reason()));
     }
+    requirements.extend(judged.gaps.iter().map(|gap| RequirementKind::Application.missing(checker::COMPLETE_RUN, gap)));
     checks.lean_sort_by(|a, b| a.id.cmp(&b.id));
 
     // A run without a violation passes only if it did what its scenario is about.
@@ -98,12 +101,8 @@ pub(super) fn judge(
         missing_marks: missing.iter().map(ToString::to_string).collect(),
         faults_without_effect: evidence.without_effect,
     };
-    (report.verdict, report.reasons) = checker::verdict(&checks, &progress);
-    let all_gaps = [gaps.clone(), reasons_without_violations(&checks, &progress)].concat();
-    if report.verdict != Verdict::Violation && !gaps.is_empty() {
-        report.verdict = Verdict::Inconclusive;
-        report.reasons.splice(..0, gaps);
-    }
+    requirements.extend(progress.requirements());
+    requirements.extend(judged.requirements);
 
     report.violations = checks.iter().flat_map(|check| check.violations.clone()).collect();
     report.checks = checks
@@ -160,14 +159,17 @@ pub(super) fn judge(
         scenery: scenery(scenario),
         remarks: Vec::new(),
         assumptions: Vec::new(),
-        gaps: all_gaps,
+        requirements,
+        gaps: Vec::new(),
         slow: checks.iter().filter_map(slow).collect(),
         last_waits: Vec::new(),
         account: None,
     };
+    report.conclude();
     report.signals = view.signals.finish(scenario, report);
     software.add_logs(report);
     let mut account = Account::new(&report.timeline, &facts, &harmed, entries);
+    judged.uncounted.into_iter().for_each(|kind| account.mark_unmeasured(kind));
     account.retain_cures(&|entry, cure| crate::cures::settings(cure, entry, scenario).is_some());
     for assumption in super::assumptions::of(scenario, &account).into_iter().chain(assumed) {
         report.timeline.assume(assumption);
@@ -188,11 +190,6 @@ pub(super) fn judge(
 fn slow(check: &CheckResult) -> Option<reports::Slow> {
     let what = if check.id == "commit-progress" { "the commit of a record" } else { "the work of a client" };
     Some(reports::Slow::new(what, check.slowest?))
-}
-
-fn reasons_without_violations(checks: &[CheckResult], progress: &Progress) -> Vec<String> {
-    let others = checks.iter().filter(|check| check.outcome != CheckOutcome::Violation);
-    checker::verdict(&others.cloned().collect::<Vec<_>>(), progress).1
 }
 
 fn request_timeout(workload: &Workload) -> Option<Duration> {

@@ -1,7 +1,7 @@
 //! The check of `[expect] at-most`.
 
 use checker::cite;
-use checker::{CheckResult, NO_EVIDENCE, Verdict};
+use checker::{CheckResult, NO_EVIDENCE, RequirementKind};
 use reports::account::{Account, Entry, Kind};
 use reports::text::{moment, number};
 use reports::{AT_MOST, RunReport};
@@ -11,15 +11,16 @@ use std::time::Duration;
 
 const GUARANTEE: &str = "The account stays within the limits in `[expect] at-most`.";
 
-/// Adds the check to a report that has its account and its verdict.
+/// Adds the check, and a requirement for each limit, to a report that has its account.
 pub(super) fn judge(report: &mut RunReport, limits: &BTreeMap<String, Limit>) {
     let Some(account) = report.timeline.account.as_ref().filter(|_| !limits.is_empty()) else { return };
     let has_copies = report.checks.iter().any(|check| check.id == "copies-complete");
-    let (mut check, mut gaps) = (CheckResult::new(AT_MOST), Vec::new());
+    let mut check = CheckResult::new(AT_MOST);
+    let requirements = &mut report.timeline.requirements;
 
     for (key, limit) in limits {
         let Some(kind) = Kind::ALL.iter().copied().find(|kind| kind.key() == *key) else {
-            gaps.push(format!("the account has no entry {key}"));
+            requirements.add(RequirementKind::Limit.missing(key, &format!("the account has no entry {key}")));
             continue;
         };
 
@@ -30,28 +31,23 @@ pub(super) fn judge(report: &mut RunReport, limits: &BTreeMap<String, Limit>) {
         let doubt = account.doubt(kind).or((kind == Kind::OutOfOrder && !has_copies).then_some("it needs --copies"));
 
         if let Some(evidence) = kinds.find_map(|kind| excess(account, kind, key, *limit)) {
+            requirements.add(RequirementKind::Limit.violated(key, &format!("{AT_MOST}: {}", evidence[0])));
             let proof = cite::proof(|| [evidence, vec![cite::grouped_as(key)]].concat());
             check.opportunity(1);
             check.violate_and_keep(GUARANTEE, proof, None);
         } else if let Some(why) = doubt {
             check.not_judge(NO_EVIDENCE, 1);
-            gaps.push(format!("the scenario limits {key}, which was not measured: {why}"));
+            let reason = format!("the scenario limits {key}, which was not measured: {why}");
+            requirements.add(RequirementKind::Limit.missing(key, &reason));
         } else {
+            requirements.add(RequirementKind::Limit.held(key, 1));
             check.opportunity(1);
         }
     }
 
-    report.timeline.gaps.extend(gaps.clone());
-    if !check.violations.is_empty() {
-        report.reasons.retain(|_| report.verdict == Verdict::Violation);
-        report.reasons.extend(check.violations.iter().map(|one| format!("{AT_MOST}: {}", one.evidence[0])));
-        report.verdict = Verdict::Violation;
-    } else if report.verdict != Verdict::Violation && !gaps.is_empty() {
-        report.reasons.extend(gaps);
-        report.verdict = Verdict::Inconclusive;
-    }
     report.checks.insert(report.checks.partition_point(|other| other.id < check.id), (&check).into());
     report.violations.extend(check.violations);
+    report.conclude();
 }
 
 /// The evidence, if the run has exceeded a limit. Times are compared before they are rounded.

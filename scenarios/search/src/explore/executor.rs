@@ -68,11 +68,21 @@ pub struct Executor {
     repeated: Repeated,
     idle: Mutex<Vec<Worker>>,
     gate: Gate,
+    /// The records go into a shard, which needs the files that their application has read.
+    pub lists_dependencies: bool,
 }
 
 impl Executor {
     pub fn new(source: Arc<dyn Source>, repeated: Repeated, hang_after: Duration, dir: Option<PathBuf>) -> Self {
-        Executor { source, hang_after, dir, repeated, idle: Mutex::default(), gate: Gate::default() }
+        Executor {
+            source,
+            hang_after,
+            dir,
+            repeated,
+            idle: Mutex::default(),
+            gate: Gate::default(),
+            lists_dependencies: false,
+        }
     }
 
     pub fn with_gate(self, gate: Gate) -> Self {
@@ -103,6 +113,9 @@ impl Executor {
     pub fn record(&self, k: u64, spec: &RunSpec, run: Finished, took: Duration) -> Record {
         let mut record = Record::from(&Done::of(k, spec, Ending::Judged(run.report.clone().into()), took));
         record.add_spec(spec);
+        if self.lists_dependencies {
+            record.dependencies = spec.clients.dependencies_of_run(&run.machine);
+        }
         self.source.complete(&mut record, spec, Some(run));
         record
     }
@@ -110,7 +123,8 @@ impl Executor {
     fn in_worker(&self, k: u64, spec: RunSpec) -> io::Result<Record> {
         let guest_logs =
             self.dir.as_ref().map(|dir| scenarios_runner::logs::unfinished(dir, &spec.scenario.name, spec.seed).into());
-        let mut job = Job { k, spec, observes: false, guest_logs, shrink: None };
+        let mut job =
+            Job { k, spec, observes: false, lists_dependencies: self.lists_dependencies, guest_logs, shrink: None };
         let mut record = self.in_idle_worker(&job)?;
         for _ in 0..self.source.retries(k) {
             if record.is_failure() && record.is(checker::Verdict::Inconclusive) && !record.is_cut_short {

@@ -19,6 +19,7 @@ pub mod gate;
 mod plan;
 mod record;
 mod reduction;
+mod requirements;
 mod running;
 pub mod shard;
 mod summary;

@@ -56,6 +56,14 @@ impl Named {
         self
     }
 
+    /// Turns `fail-fast` off. A gate can tolerate the first violation of a run, and must then see the rest of that run.
+    #[doc(hidden)]
+    pub fn run_to_end(&mut self) {
+        if std::mem::take(&mut self.scenario.run.fail_fast) {
+            self.flags.push("--run-to-end".to_owned());
+        }
+    }
+
     #[doc(hidden)]
     pub fn is_swarm(&self) -> bool {
         // Its settings are those that each draw keeps.

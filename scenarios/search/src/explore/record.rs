@@ -4,10 +4,11 @@ use super::{Done, Ending};
 use crate::fixes::FixTest;
 use crate::rerun::{Compared, OtherRun};
 use broker_types::lean::LeanMap;
-use checker::Verdict;
+use checker::{Requirement, RequirementKind, Requirements, Verdict};
 use reports::RunReport;
 use reports::account::Totals;
 use reports::kinds::{Decision, examples_of, kinds_of};
+use scenarios_machine::Dependencies;
 use scenarios_runner::run::NOT_REPEATABLE;
 use scenarios_spec::RunSpec;
 use serde::{Deserialize, Serialize};
@@ -87,7 +88,13 @@ pub struct Record {
     /// See [`examples_of`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) examples: BTreeMap<String, String>,
-    /// Why a run with violations would be inconclusive without them.
+    /// The results of the application and of the limits, and whatever else a pass would have needed. The guarantees are in `cases`.
+    #[serde(default, skip_serializing_if = "Requirements::is_empty")]
+    pub(crate) requirements: Requirements,
+    /// The files that its application has read. A shard stores those of all runs together.
+    #[serde(default, skip_serializing_if = "Dependencies::is_empty")]
+    pub(crate) dependencies: Dependencies,
+    /// Why a run with violations would be inconclusive without them. Only the shards of releases up to 0.4.0 have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) gap: Option<String>,
     /// Failed runs with the same value share the runs of their gate. Empty if it has done none, and in older shards.
@@ -152,8 +159,12 @@ impl Record {
             self.kinds =
                 if report.violations.is_empty() { [(problem.check.clone(), false)].into() } else { kinds_of(report) };
             self.examples = examples_of(report);
-            self.gap = report.timeline.gaps.first().filter(|_| !report.violations.is_empty()).cloned();
         }
+        let is_kept = |listed: &Requirement| match listed.kind {
+            RequirementKind::Application | RequirementKind::Limit => true,
+            _ => listed.gap().is_some(),
+        };
+        self.requirements = report.requirements().into_iter().filter(is_kept).collect();
         self.assumptions.clone_from(&report.timeline.assumptions);
         self.slow = report.timeline.slow.iter().max().cloned();
         self.met_work.extend(report.timeline.met_work.iter().flatten().map(|kind| (kind.clone(), true)));
@@ -208,7 +219,7 @@ impl Record {
     /// Gives it a verdict that does not come from the judge.
     pub(super) fn fail(&mut self, verdict: &str, why: String) {
         verdict.clone_into(&mut self.verdict);
-        (self.kinds, self.decisions, self.gap) = Default::default();
+        (self.kinds, self.decisions) = Default::default();
         self.problem = Some(Problem { check: verdict.to_owned(), why, story: String::new() });
     }
 

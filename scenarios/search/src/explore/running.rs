@@ -3,6 +3,7 @@
 use super::{Done, Ending, Plan};
 use crate::rerun::rerun;
 use broker_types::lean::LeanMap;
+use scenarios_machine::Machine;
 use scenarios_runner::bench::real_time;
 use scenarios_runner::run::Options;
 use scenarios_spec::RunSpec;
@@ -95,19 +96,19 @@ pub fn in_order<T>(results: impl IntoIterator<Item = (u64, T)>) -> impl Iterator
 }
 
 /// Does run `k`, and catches a panic.
-pub(super) fn caught(k: u64, spec: &RunSpec, options: &Options) -> Done {
-    let run = || spec.run(options).report;
+pub(super) fn caught(k: u64, spec: &RunSpec, options: &Options) -> (Done, Machine) {
+    let run = || spec.run(options);
     let begun = real_time();
-    let ending = match catch_unwind(AssertUnwindSafe(run)) {
-        Ok(report) => Ending::Judged(Box::new(report)),
-        Err(panic) => Ending::Panicked(panic_text(&*panic)),
+    let (ending, machine) = match catch_unwind(AssertUnwindSafe(run)) {
+        Ok(finished) => (Ending::Judged(Box::new(finished.report)), finished.machine),
+        Err(panic) => (Ending::Panicked(panic_text(&*panic)), Machine::default()),
     };
-    Done::of(k, spec, ending, real_time() - begun)
+    (Done::of(k, spec, ending, real_time() - begun), machine)
 }
 
 fn one_run(plan: &Plan, k: u64) -> Done {
     let spec = plan.spec(k);
-    let mut done = caught(k, &spec, &Options::default());
+    let (mut done, _) = caught(k, &spec, &Options::default());
     if plan.compare
         && let Ending::Judged(report) = &done.ending
         && (!done.is_good() || spec.seed.is_multiple_of(COMPARED_ONE_IN))

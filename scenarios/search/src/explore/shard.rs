@@ -1,9 +1,15 @@
 //! The file of a shard, in JSON lines: a header, each run as it finishes, and a checksum at the end.
 //!
-//! A file without the last line belongs to a job that still runs or was ended early. The same `explore` continues it.
+//! A file without the last line belongs to a job that still runs or was ended early. The same `explore` continues it, unless
+//! the application has changed. For that decision, the file also lists what its runs have depended on.
 
 use super::{Identity, Plan, Record, Reduction};
 use crate::fixes::FixTest;
+use checker::RequirementKind;
+use reports::kinds::Standing;
+use scenarios_file::Scenario;
+use scenarios_machine::{Dependencies, Dependency};
+use scenarios_spec::ClientSpec;
 use serde::{Deserialize, Serialize};
 use std::fs::{File, TryLockError};
 use std::io::{self, BufRead, BufReader, Error, Read, Write};
@@ -13,6 +19,8 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 const SCHEMA: &str = "kafka-trial/shard/v1";
 const MAX_SHARDS: u64 = 100_000;
 const MAX_LINE_BYTES: u64 = 16 << 20;
+/// The most dependencies in one line. With the longest paths, such a line still stays below the limit.
+const DEPENDENCIES_PER_LINE: usize = 200;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Header {
@@ -30,7 +38,8 @@ pub struct Header {
 impl Header {
     /// `arguments` are those of an application and of a gate.
     pub fn of(plan: &Plan, arguments: &str) -> io::Result<Self> {
-        let scenarios = plan.scenarios.iter().map(|one| one.scenario.to_toml()).collect::<String>() + arguments;
+        let text = |scenario: &Scenario| format!("{} {}", scenario.to_toml(), scenario.cluster.software.is_derived);
+        let scenarios = plan.scenarios.iter().map(|named| text(&named.scenario)).collect::<String>() + arguments;
         let digest = format!("{:016x}", xxh3_64(scenarios.as_bytes()));
         Ok(Header {
             schema: SCHEMA.to_owned(),
@@ -66,6 +75,12 @@ impl Header {
             let mut words = record.reproduce.split(' ').skip_while(|word| *word != "--crash-point");
             record.crash_point = words.nth(1).and_then(|nth| nth.parse().ok());
         }
+        if let Some(why) = &record.gap {
+            let gap = RequirementKind::Coverage.missing(super::gate::GAP, why);
+            let decision = record.decisions.get(super::gate::GAP);
+            let is_accepted = decision.is_some_and(|decision| decision.standing == Standing::Accepted);
+            record.requirements.add(if is_accepted { gap.waived() } else { gap });
+        }
         if !self.has_fix_tests && record.problem.is_some() && !record.is(checker::Verdict::Inconclusive) {
             record.fix_test = FixTest::of_older_shard(&record.reproduce, &record.seed);
         }
@@ -98,6 +113,10 @@ enum Line<R> {
     Run(R),
     /// Only a hunt has these, after its runs.
     Reduced(Box<Reduction>),
+    /// What the following runs depend on, in addition to what earlier lines list.
+    Dependencies(Dependencies),
+    /// `--ci-build-id` of the command that has begun or continued the file here.
+    CiBuild(String),
     /// The checksum of all lines before it.
     End(String),
 }
@@ -116,8 +135,17 @@ pub fn is_shard(path: &Path) -> bool {
         && path.extension().is_some_and(|extension| extension == "jsonl")
 }
 
+/// The file that says why the last command for this shard did not use its results. A merge must not take them for that command's.
+pub fn refusal_of(shard: &Path) -> PathBuf {
+    shard.with_extension("refused")
+}
+
 pub struct Reader {
     pub header: Header,
+    /// Those of the lines that [`Reader::runs`] has passed.
+    pub dependencies: Dependencies,
+    /// The last one in those lines.
+    pub ci_build_id: Option<String>,
     /// Those that [`Reader::runs`] has passed.
     pub reductions: Vec<Reduction>,
     file: BufReader<File>,
@@ -142,6 +170,8 @@ impl Reader {
         Ok(Reader {
             header: header.ok_or_else(invalid)?,
             file,
+            dependencies: Dependencies::default(),
+            ci_build_id: None,
             reductions: Vec::new(),
             bytes: line.len() as u64,
             checksum: xxh3_64_with_seed(&line, 0),
@@ -168,6 +198,8 @@ impl Reader {
                 }
                 Ok(Line::Run(_)) => return damaged("has a run of another shard"),
                 Ok(Line::Reduced(reduction)) => self.reductions.push(self.header.upgrade_reduction(*reduction)),
+                Ok(Line::Dependencies(more)) => drop(self.dependencies.absorb(&more, DEPENDENCIES_PER_LINE)),
+                Ok(Line::CiBuild(id)) => self.ci_build_id = Some(id),
                 Ok(Line::End(sum)) if sum == format!("{:016x}", self.checksum) && self.file.fill_buf()?.is_empty() => {
                     return Ok(End::Finished);
                 }
@@ -187,9 +219,19 @@ fn read_line(file: &mut BufReader<File>) -> io::Result<Vec<u8>> {
     Ok(line)
 }
 
+/// The command that opens a shard.
+pub struct Call<'a> {
+    pub clients: &'a ClientSpec,
+    pub ci_build_id: Option<&'a str>,
+}
+
 pub struct Writer {
     file: File,
     checksum: u64,
+    /// Those that the file lists. Empty without an application.
+    dependencies: Dependencies,
+    /// What has changed since the earlier runs of the file, if those were discarded for that reason.
+    pub changed: Option<Dependency>,
 }
 
 impl Writer {
@@ -198,7 +240,7 @@ impl Writer {
     }
 
     /// Starts the shard's file, or continues it and passes its runs to `earlier`.
-    pub fn open(dir: &Path, header: &Header, mut earlier: impl FnMut(Record)) -> io::Result<Self> {
+    pub fn open(dir: &Path, header: &Header, call: &Call<'_>, mut earlier: impl FnMut(Record)) -> io::Result<Self> {
         let plan = &header.plan;
         if plan.shard.1 > MAX_SHARDS {
             return Err(Error::other(format!("--out supports at most {MAX_SHARDS} shards")));
@@ -208,33 +250,82 @@ impl Writer {
         if path.exists() && !path.is_file() {
             return Err(Error::other("it is not a regular file"));
         }
-        let mut writer = Writer { file: File::options().create(true).append(true).open(&path)?, checksum: 0 };
+        let file = File::options().create(true).append(true).open(&path)?;
         // Other errors are ignored, because some network file systems have no locks.
-        if let Err(TryLockError::WouldBlock) = writer.file.try_lock() {
+        if let Err(TryLockError::WouldBlock) = file.try_lock() {
             return Err(Error::other("another process is writing this shard"));
         }
 
-        // The application of a hunt may have changed since, so its earlier results do not count.
-        if plan.is_hunt && Reader::open(&path).is_ok_and(|earlier| earlier.header.plan.is_hunt) {
+        let given = call.clients.given_dependencies();
+        let mut writer = Writer { file, checksum: 0, dependencies: Dependencies::default(), changed: None };
+        if writer.can_continue(&path, header, call, &given)? {
+            let mut reader = Reader::open(&path)?;
+            reader.runs(&mut |record, _| earlier(record))?;
+            writer.file.set_len(reader.bytes)?;
+            writer.checksum = reader.checksum;
+            writer.dependencies = reader.dependencies;
+        } else {
             writer.file.set_len(0)?;
-        }
-        if writer.file.metadata()?.len() == 0 {
             writer.write(header)?;
-            return Ok(writer);
+            writer.add_dependencies(&given)?;
         }
-        let mut reader = Reader::open(&path)?;
-        let renamed = || (reader.header.plan.shard != plan.shard).then(|| "--shard differs".to_owned());
+
+        if let Some(id) = call.ci_build_id {
+            writer.write(&Line::<()>::CiBuild(id.to_owned()))?;
+        }
+        match std::fs::remove_file(refusal_of(&path)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => Ok(writer),
+        }
+    }
+
+    /// Whether the file has runs of the same campaign, and of the same application.
+    ///
+    /// # Errors
+    /// The file belongs to another campaign, whose results must not be lost.
+    fn can_continue(
+        &mut self,
+        path: &Path,
+        header: &Header,
+        call: &Call<'_>,
+        given: &Dependencies,
+    ) -> io::Result<bool> {
+        if self.file.metadata()?.len() == 0 {
+            return Ok(false);
+        }
+        let mut reader = Reader::open(path)?;
+        // The failures of a hunt are reduced from whole runs, which the file does not keep.
+        if header.plan.is_hunt && reader.header.plan.is_hunt {
+            return Ok(false);
+        }
+        let renamed = || (reader.header.plan.shard != header.plan.shard).then(|| "--shard differs".to_owned());
         if let Some(how) = reader.header.difference(header).or_else(renamed) {
+            std::fs::write(refusal_of(path), format!("{how}\n"))?;
             return Err(Error::other(format!("it cannot be continued, because {how}; choose another --out")));
         }
-        reader.runs(&mut |record, _| earlier(record))?;
-        writer.file.set_len(reader.bytes)?;
-        writer.checksum = reader.checksum;
-        Ok(writer)
+
+        if !given.is_empty() {
+            reader.runs(&mut |_, _| {})?;
+            self.changed = reader.dependencies.first_change(given, &call.clients.working_folder());
+        }
+        Ok(self.changed.is_none())
+    }
+
+    fn add_dependencies(&mut self, dependencies: &Dependencies) -> io::Result<()> {
+        let lines = self.dependencies.absorb(dependencies, DEPENDENCIES_PER_LINE);
+        lines.into_iter().try_for_each(|line| self.write(&Line::<()>::Dependencies(line)))
     }
 
     pub fn add(&mut self, record: &Record) -> io::Result<()> {
-        self.write(&Line::Run(record))?;
+        // The dependencies come first, so that a file that is cut off has those of all its runs.
+        let mut record = record.clone();
+        let mut dependencies = std::mem::take(&mut record.dependencies);
+        if record.fingerprint.is_none() && !self.dependencies.is_empty() {
+            dependencies.add_unrecorded();
+        }
+        self.add_dependencies(&dependencies)?;
+
+        self.write(&Line::Run(&record))?;
         // The page cache outlives a killed job. Failures are worth the wait to outlive the machine, too.
         if record.is_failure() { self.file.sync_data() } else { Ok(()) }
     }

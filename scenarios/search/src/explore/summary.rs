@@ -4,7 +4,7 @@ use super::record::Problem;
 use super::{Done, Identity, Plan, Record};
 use crate::rerun::Compared;
 use broker_types::lean::LeanSort;
-use checker::Verdict;
+use checker::{RequirementKind, Verdict};
 use reports::account::{Accounts, Sample};
 use reports::campaign::FaultRuns;
 use reports::changes::Changes;
@@ -19,10 +19,6 @@ use std::time::Duration;
 /// The version of the JSON of a campaign.
 pub const SCHEMA: &str = "kafka-trial/explore/v1";
 
-/// A campaign is inconclusive if this many percent of the swarm's runs are.
-const INCONCLUSIVE_PERCENT: u64 = 5;
-/// The same if more than this many percent have used up their budget. Otherwise a node that spins could hide among them.
-const OVER_BUDGET_PERCENT: u64 = 1;
 /// The most seeds of inconclusive runs that a summary lists.
 const LISTED_SEEDS: usize = 1000;
 /// The most assumptions that it lists.
@@ -143,6 +139,8 @@ pub struct Summary {
     pub slow: (u64, Option<(reports::Slow, String)>),
     /// Those of all runs.
     pub assumptions: BTreeSet<reports::Assumption>,
+    #[doc(hidden)]
+    pub counts: super::requirements::Counts,
 }
 
 impl Summary {
@@ -180,6 +178,7 @@ impl Summary {
         }
         self.add_evidence(record);
         self.tally.count(record);
+        self.counts.add(record);
         let Record { k, scenario, seed, reproduce, account, .. } = record;
         let run = Sample { k: *k, scenario: scenario.clone(), seed: seed.clone(), reproduce: reproduce.clone() };
         self.account.add(account, &run);
@@ -290,20 +289,12 @@ impl Summary {
         self.met_work.iter().filter(|(_, has_met)| !**has_met).map(|(kind, _)| kind.clone()).collect()
     }
 
-    fn inconclusive_runs(&self) -> u64 {
+    pub(super) fn inconclusive_runs(&self) -> u64 {
         self.inconclusive.values().map(|group| group.count).sum()
     }
 
-    fn inconclusive_share(&self) -> f64 {
+    pub(super) fn inconclusive_share(&self) -> f64 {
         self.inconclusive_runs() as f64 / self.drawn.max(1) as f64
-    }
-
-    fn has_too_many_inconclusive(&self) -> bool {
-        self.inconclusive_runs() * 100 >= self.drawn.max(1) * INCONCLUSIVE_PERCENT
-    }
-
-    fn has_too_many_over_budget(&self) -> bool {
-        self.over_budget * 100 > self.drawn * OVER_BUDGET_PERCENT
     }
 
     /// Every kind of fault that this build can cause, also those that no run had.
@@ -323,20 +314,7 @@ impl Summary {
     /// The exit code of `trial explore`.
     #[must_use]
     pub fn exit_code(&self) -> u8 {
-        match self {
-            _ if self.panics > 0 => 101,
-            _ if self.different > 0 => 12,
-            _ if self.violations > 0 && !self.tally.excuses_violations() => 10,
-            _ if self.open_failures().next().is_some()
-                || self.not_compared.0 > 0
-                || self.has_too_many_over_budget()
-                || self.has_too_many_inconclusive() =>
-            {
-                11
-            }
-            _ if self.runs == 0 => 4,
-            _ => 0,
-        }
+        self.requirements().exit_code()
     }
 
     fn test_fix(&self, Failure { witness, count, .. }: &Failure) -> Option<String> {
@@ -378,24 +356,7 @@ impl Summary {
             });
             groups
         };
-        let (mut remarks, mut gaps) = (Vec::new(), Vec::new());
-        if self.drawn > 0 {
-            let lines = if self.has_too_many_inconclusive() { &mut gaps } else { &mut remarks };
-            lines.push(format!(
-                "The swarm was inconclusive in {} of {} ({:.1} %); a pass needs under {INCONCLUSIVE_PERCENT} %.",
-                self.inconclusive_runs(),
-                counted(self.drawn, "run"),
-                100.0 * self.inconclusive_share(),
-            ));
-        }
-        if self.over_budget > 0 {
-            let lines = if self.has_too_many_over_budget() { &mut gaps } else { &mut remarks };
-            lines.push(format!(
-                "The budget of work ran out in {} of {}; a pass allows {OVER_BUDGET_PERCENT} %.",
-                self.over_budget,
-                counted(self.drawn, "run"),
-            ));
-        }
+        let mut remarks = Vec::new();
         remarks.extend(
             self.never_held().map(|name| format!("This assertion held in no run: {}", broker_types::OneLine(name))),
         );
@@ -406,20 +367,14 @@ impl Summary {
                 slow.phrase()
             ));
         }
-        if interrupted {
-            gaps.push("The campaign was interrupted, so it is incomplete.".to_owned());
-        }
-        if let (count, Some(why)) = &self.not_compared {
-            gaps.push(format!("{} could not be repeated in another process: {why}", counted(*count, "run")));
-        }
-        CampaignReport {
+        let mut report = CampaignReport {
             runs: self.runs,
             verdicts: self.verdicts.clone(),
             failures: sorted(&mut self.open_failures()),
             kinds: self.tally.kinds(),
             has_no_new_violation: self.tally.excuses_violations(),
             inconclusive: sorted(&mut self.inconclusive.values()),
-            gaps,
+            gaps: Vec::new(),
             drawn: self.drawn,
             cases: self.cases.clone(),
             faults: self.all_faults(),
@@ -440,7 +395,14 @@ impl Summary {
             without_run: Vec::new(),
             reach: self.reach.clone(),
             assumptions: self.assumptions.iter().cloned().collect(),
+            requirements: Default::default(),
+        };
+        report.require(self.requirements());
+        if interrupted {
+            report
+                .require([RequirementKind::Runs.missing("end", "The campaign was interrupted, so it is incomplete.")]);
         }
+        report
     }
 
     /// The report, with what the plan has asked for and the runs have not shown.
@@ -450,19 +412,12 @@ impl Summary {
         (report.planned, report.compared) = (plan.own_runs(), plan.compared.clone());
         report.add_scenarios_without_run(plan.without_run(&self.finished), plan.needs_each);
         report.remarks.extend(self.changes(plan).map(|changes| changes.sentence("The runs")));
+        report.require(self.requirements_of_plan(plan));
 
         if plan.is_hunt {
             (report.faults, report.has_outside_clients) = (self.faults.clone(), true);
-            let is_unproven = self.with_effect == 0 && self.failures.is_empty();
-            let lines = if is_unproven { &mut report.gaps } else { &mut report.remarks };
-            lines.push(format!("Faults had an effect in {}.", counted(self.with_effect, "run")));
-
-            if self.failures.values().any(|failure| failure.check == reports::OWN_CHECK) {
-                lines.push("The table counts only the records in Kafka, not those that your check misses.".to_owned());
-            }
-            let untested = self.never_met_work();
-            if self.failures.is_empty() && !untested.is_empty() {
-                lines.push(format!("These kinds of fault never met unfinished work: {}.", untested.join(", ")));
+            if self.with_effect > 0 {
+                report.remarks.push(format!("Faults had an effect in {}.", counted(self.with_effect, "run")));
             }
         }
         report
@@ -476,7 +431,10 @@ impl Summary {
     /// The campaign as JSON.
     #[must_use]
     pub fn json(&self, plan: &Plan, interrupted: bool) -> Value {
-        self.json_of(&plan.identity(), &BTreeMap::new(), interrupted)
+        let plan = plan.identity();
+        let mut json = self.json_of(&plan, &BTreeMap::new(), interrupted);
+        self.report_of(&plan, &BTreeMap::new(), interrupted).add_verdict_to(&mut json);
+        json
     }
 
     #[doc(hidden)]

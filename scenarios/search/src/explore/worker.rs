@@ -31,6 +31,8 @@ pub struct Job {
     pub spec: RunSpec,
     /// Whether the run keeps what a story needs.
     pub observes: bool,
+    /// Whether the record lists the files that the application has read.
+    pub lists_dependencies: bool,
     /// See [`Options::guest_logs`]. The folder is removed when the run has finished.
     pub guest_logs: Option<std::ffi::OsString>,
     /// `None`: run the seed once.
@@ -248,7 +250,11 @@ fn run_seed(job: &Job) -> Record {
                 }
             }
         });
-        let mut record = Record::from(&super::running::caught(job.k, &job.spec, &options));
+        let (done, machine) = super::running::caught(job.k, &job.spec, &options);
+        let mut record = Record::from(&done);
+        if job.lists_dependencies {
+            record.dependencies = job.spec.clients.dependencies_of_run(&machine);
+        }
         record.add_spec(&job.spec);
         record
     })

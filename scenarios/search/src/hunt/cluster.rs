@@ -5,11 +5,16 @@ use super::lengths::{DOWN, FAILOVER, SHORT};
 use crate::swarm::passing;
 use crate::swarm::storm::Aimed;
 use broker_wire::ApiKey::EndTxn;
+use reports::text::{counted, list};
+use reports::{Assumption, AssumptionKind, Timeline};
 use scenarios_file::{Cost, Scenario, Step, Target};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The most faults of the cluster in one run.
 const MOST: u64 = 4;
+/// A sentence names at most this many topics.
+const NAMED_TOPICS: usize = 5;
 
 /// Whether each acknowledged record is on two brokers, so that one of them may lose its page cache.
 fn is_replicated(scenario: &Scenario) -> bool {
@@ -22,6 +27,32 @@ fn is_replicated(scenario: &Scenario) -> bool {
             .topics
             .iter()
             .all(|topic| topic.replication_factor >= 3 && is_enough(topic.config.get(MINIMUM).or(default)))
+}
+
+/// The faults that this cluster rules out, each with the settings that allow it. `without_faults` shows the topics of the application.
+pub(super) fn unsearched(scenario: &Scenario, without_faults: &Timeline) -> Vec<Assumption> {
+    let single = without_faults.context.partitions.iter().filter(|(_, rules)| rules.replication_factor == 1);
+    let topics: BTreeSet<&str> =
+        single.filter_map(|(partition, _)| without_faults.topics.get(&partition.topic)).map(String::as_str).collect();
+    let topics: Vec<String> = topics.into_iter().filter(|name| !name.starts_with("__")).map(str::to_owned).collect();
+
+    let brokers = if scenario.cluster.brokers < 3 { "a scenario with three brokers, and " } else { "" };
+    let mut sentences = Vec::new();
+    if !topics.is_empty() {
+        let subject = if topics.len() > NAMED_TOPICS { counted(topics.len() as u64, "topic") } else { list(&topics) };
+        let verb = if topics.len() == 1 { "has" } else { "have" };
+        sentences.push(format!(
+            "Changes of the leader were not searched, because {subject} {verb} only one replica. \
+             To search them, use {brokers}--set replication.factor=3."
+        ));
+    }
+    if !is_replicated(scenario) {
+        sentences.push(format!(
+            "Power losses of brokers were not searched, because this cluster can lose acknowledged records to one. \
+             To search them, use {brokers}--set replication.factor=3 --set min.insync.replicas=2."
+        ));
+    }
+    sentences.into_iter().map(|sentence| AssumptionKind::NotSearched.decisive(sentence)).collect()
 }
 
 impl Draw<'_> {

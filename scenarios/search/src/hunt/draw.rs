@@ -48,12 +48,12 @@ pub(super) fn steps(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
     steps
 }
 
-/// The kinds of fault that a longer hunt is sure to draw.
+/// The kinds of fault that a longer hunt is sure to draw, if its cluster allows them.
 pub(super) fn kinds(subject: &Subject) -> Vec<&'static str> {
     let mut draw = Draw { dice: Dice::new(0, "kinds"), subject };
     let episodes = [draw.episodes(), subject.system.episodes(&mut draw.dice, subject.may_restart)].concat();
     let steps = episodes.iter().flat_map(|episode| subject.parse(episode));
-    steps.map(|step| step.action.word()).chain(passing::words()).collect()
+    steps.map(|step| step.action.word()).chain(passing::words()).chain(["power-loss"]).collect()
 }
 
 /// A rolling upgrade that begins at an early request. It ends with the features, with a rollback, or after the first broker.

@@ -122,7 +122,8 @@ impl Draws {
         let subject = subject_of(&hunter, without_faults);
         let others = hunter.with_other_traffic(&without_faults.profile);
         let spared = subject.spares_offset_fetch().then(|| NotSearched.decisive(SPARED.to_owned()));
-        let unsearched = of_threads.into_iter().chain(spared).chain(others.as_ref().err().cloned()).collect();
+        let mut unsearched = super::cluster::unsearched(&subject.scenario, &without_faults.report.timeline);
+        unsearched.extend(of_threads.into_iter().chain(spared).chain(others.as_ref().err().cloned()));
         let kinds = draw::kinds(&subject);
 
         let lane = |hunter, subject| Lane { hunter, subject, unreported: Mutex::default() };
@@ -211,7 +212,7 @@ impl Source for Draws {
         // In real time, a second run without faults can pass.
         let Lane { hunter, unreported, .. } = self.lane_of(&spec.scenario);
         if let Some(attempt) = lock(unreported).take() {
-            *record = attempt.record(record.k);
+            *record = Record { dependencies: std::mem::take(&mut record.dependencies), ..attempt.record(record.k) };
             run = Some(attempt.run);
         }
 

@@ -109,6 +109,11 @@ impl Set {
         Set { software: software.clone(), campaign, bug, scenarios, runs, left_out, search: None, index: index.into() }
     }
 
+    /// See [`Named::run_to_end`].
+    pub fn run_to_end(&mut self) {
+        self.scenarios.values_mut().for_each(Named::run_to_end);
+    }
+
     pub fn demands(&self) -> Demands {
         let software = scenarios_spec::node_software(&self.software, None, Default::default());
         let checks = checker::CHECKS.iter().filter(|check| software.behavior().turns_off(check.id).is_none());

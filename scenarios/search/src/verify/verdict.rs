@@ -1,15 +1,12 @@
 //! The verdict on the runs of a verification. A failure needs no minimum of evidence, but a pass does.
 
 use crate::explore::{Demands, Identity, Part, Record, Summary};
-use reports::CampaignReport;
+use checker::RequirementKind::{Coverage, Determinism, Runs};
+use checker::{Requirement, exit};
 use reports::changes::Changes;
 use reports::text::counted;
 use reports::verify::{PartReport, Scope, Verification};
-
-const INCONCLUSIVE: u8 = 11;
-const NOT_DETERMINISTIC: u8 = 12;
-/// A sentence names at most this many checks.
-const NAMED: usize = 10;
+use reports::{CampaignReport, verdict_word};
 
 /// The sum of the runs of each part.
 pub struct Parts {
@@ -17,24 +14,6 @@ pub struct Parts {
     summaries: [Summary; 4],
     /// Why no run of this build can be repeated.
     pub leaks: Vec<String>,
-}
-
-fn exit_code(summary: &Summary, is_enough: bool) -> u8 {
-    match summary.exit_code() {
-        0 | 4 if is_enough => 0,
-        0 | 4 => INCONCLUSIVE,
-        code => code,
-    }
-}
-
-fn word(code: u8) -> &'static str {
-    match code {
-        0 => "pass",
-        10 => "violation",
-        INCONCLUSIVE => "inconclusive",
-        NOT_DETERMINISTIC => "non-deterministic",
-        _ => "crash",
-    }
 }
 
 impl Parts {
@@ -49,41 +28,50 @@ impl Parts {
         self.summaries[self.demands.part_of(record.k) as usize].add(record);
     }
 
-    /// Also returns what the part lacks. Fresh draws do not make up for runs of the set.
-    fn report(&self, part: Part, (shard, of): (u64, u64)) -> (PartReport, Option<String>) {
+    fn of_leaks(&self) -> impl Iterator<Item = Requirement> {
+        self.leaks.iter().map(|leak| Determinism.violated(CampaignReport::SELF_TESTS, leak))
+    }
+
+    /// Also returns whether the part has its runs. Fresh draws do not make up for runs of the set.
+    fn report(&self, part: Part, (shard, of): (u64, u64)) -> (PartReport, Requirement) {
         let summary = &self.summaries[part as usize];
         let own = (0..self.demands.runs.len() as u64).filter(|k| k % of == shard && self.demands.part_of(*k) == part);
         let needed = own.clone().count() as u64;
         let done = own.filter(|k| summary.finished.contains(k)).count() as u64;
 
-        let has_leaks = part == Part::Determinism && !self.leaks.is_empty();
-        let verdict = word(if has_leaks { NOT_DETERMINISTIC } else { exit_code(summary, done == needed) });
-        let failed = summary.failures.values().map(|failure| failure.count).sum();
-        let gap = (done < needed).then(|| format!("Too few runs in the {} part: {done} of {needed}.", part.name()));
-        (PartReport { name: part.name(), verdict, runs: summary.runs, needed, failed }, gap)
-    }
-
-    fn idle_checks(&self, summary: &Summary) -> Option<String> {
-        let mut idle = self.demands.checks.clone();
-        idle.retain(|check| !summary.cases.contains_key(check));
-        let names = if idle.len() <= NAMED { format!(": {}", idle.join(", ")) } else { String::new() };
-        (!idle.is_empty()).then(|| format!("{} had no case to check{names}.", counted(idle.len() as u64, "guarantee")))
-    }
-
-    fn untested(&self, changes: Option<&Changes>) -> Option<&'static str> {
-        match changes {
-            Some(changes) if changes.is_untested() => Some("None of the changed code has run."),
-            _ if !self.demands.needs_all_changes => None,
-            Some(changes) if !changes.places.is_empty() => {
-                (!changes.has_all_run()).then_some("--all-changes needs each changed line and branch to run.")
-            }
-            _ => Some("--all-changes needs changed lines, but none were watched."),
+        let name = part.name();
+        let runs = match done == needed {
+            true => Runs.held(name, done),
+            false => Runs.missing(name, &format!("Too few runs in the {name} part: {done} of {needed}.")),
+        };
+        let mut requirements = summary.requirements();
+        requirements.add(runs.clone());
+        if part == Part::Determinism {
+            requirements.extend(self.of_leaks());
         }
+
+        let verdict = verdict_word(requirements.exit_code());
+        let failed = summary.failures.values().map(|failure| failure.count).sum();
+        (PartReport { name, verdict, runs: summary.runs, needed, failed }, runs)
     }
 
-    /// `summary` has the runs of all parts. Also returns the exit code.
-    pub fn verdict(&self, plan: &Identity, summary: &Summary, mut campaign: CampaignReport) -> (Verification, u8) {
-        let (parts, gaps): (Vec<_>, Vec<_>) = Part::ALL.map(|part| self.report(part, plan.shard)).into_iter().unzip();
+    fn of_changes(&self, changes: Option<&Changes>) -> Option<Requirement> {
+        const NAME: &str = "changed-code";
+        let gap = match changes {
+            Some(changes) if changes.is_untested() => "None of the changed code has run.",
+            Some(changes) if !self.demands.needs_all_changes || !changes.places.is_empty() && changes.has_all_run() => {
+                return Some(Coverage.held(NAME, changes.numbers().count() as u64));
+            }
+            Some(changes) if !changes.places.is_empty() => "--all-changes needs each changed line and branch to run.",
+            None if !self.demands.needs_all_changes => return None,
+            _ => "--all-changes needs changed lines, but none were watched.",
+        };
+        Some(Coverage.missing(NAME, gap))
+    }
+
+    /// `summary` has the runs of all parts, and `campaign` is its report.
+    pub fn verdict(&self, plan: &Identity, summary: &Summary, mut campaign: CampaignReport) -> Verification {
+        let (parts, runs): (Vec<_>, Vec<_>) = Part::ALL.map(|part| self.report(part, plan.shard)).into_iter().unzip();
         let changes = summary.changes(plan);
         let scope = match plan.shard.1 {
             _ if self.demands.is_unchanged => Scope::Unchanged,
@@ -92,25 +80,37 @@ impl Parts {
         };
 
         if self.demands.left_out > 0 {
-            campaign
-                .remarks
-                .push(format!("This broker cannot run {} of the set.", counted(self.demands.left_out, "scenario")));
+            let reason = format!("This broker cannot run {} of the set.", counted(self.demands.left_out, "scenario"));
+            campaign.require([Runs.skipped("scenarios", &reason)]);
         }
+        campaign.require(self.of_leaks());
 
         // A new failure ends the runs, so what they then lack is no news.
-        if exit_code(summary, false) == INCONCLUSIVE {
-            campaign.gaps.extend(gaps.into_iter().flatten());
+        if !Self::has_failed(campaign.exit_code()) {
+            campaign.require(runs.into_iter().chain(summary.requirements_of_plan(plan)));
             if scope == Scope::Build {
-                campaign.gaps.extend(self.untested(changes.as_ref()).map(str::to_owned));
-                // The few runs on Apache Kafka cannot reach each check, so the report only names the others.
-                let lines = if plan.kafka.is_empty() { &mut campaign.gaps } else { &mut campaign.remarks };
-                lines.extend(self.idle_checks(summary));
+                campaign.require(self.of_changes(changes.as_ref()));
+                self.add_idle_checks(plan, summary, &mut campaign);
             }
         }
+        let verdict = verdict_word(campaign.exit_code());
+        Verification { verdict, build: self.demands.build.clone(), parts, campaign, changes, scope }
+    }
 
-        let code = if self.leaks.is_empty() { exit_code(summary, campaign.gaps.is_empty()) } else { NOT_DETERMINISTIC };
-        campaign.gaps.extend(self.leaks.clone());
-        (Verification { verdict: word(code), build: self.demands.build.clone(), parts, campaign, changes, scope }, code)
+    /// Whether no further run can change this exit code into a pass or into an inconclusive verdict.
+    pub fn has_failed(exit_code: u8) -> bool {
+        ![exit::PASS, exit::NOTHING_SELECTED, exit::INCONCLUSIVE].contains(&exit_code)
+    }
+
+    fn add_idle_checks(&self, plan: &Identity, summary: &Summary, campaign: &mut CampaignReport) {
+        let checks = self.demands.checks.iter().map(String::as_str);
+        let idle: Vec<&str> = checks.filter(|check| !summary.cases.contains_key(*check)).collect();
+        if plan.kafka.is_empty() {
+            campaign.require_cases(&idle);
+        } else if !idle.is_empty() {
+            // The few runs on Apache Kafka cannot reach each check, so the report only names the others.
+            campaign.remarks.push(reports::guarantees_without_case(&idle));
+        }
     }
 }
 
@@ -134,7 +134,8 @@ mod tests {
             parts.add(&record);
             summary.add(&record);
         }
-        parts.verdict(&serde_json::from_value(plan).unwrap(), &summary, CampaignReport::default()).1
+        let report = summary.report(&Default::default(), false);
+        parts.verdict(&serde_json::from_value(plan).unwrap(), &summary, report).campaign.exit_code()
     }
 
     #[test]

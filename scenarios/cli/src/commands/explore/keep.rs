@@ -98,6 +98,7 @@ impl Keeper<'_> {
                 k: witness.k,
                 spec: spec.clone(),
                 observes: false,
+                lists_dependencies: false,
                 guest_logs: None,
                 shrink: Some(Shrinking { dir: self.dir.join(witness.folder()).into(), jobs: self.jobs, time }),
             };

@@ -6,10 +6,14 @@ use scenarios_program::secrets;
 use serde_json::Value;
 use std::io::Write;
 use std::path::Path;
+use std::process::ExitCode;
 
-pub(crate) fn print(report: &CampaignReport, json: &Value, format: Format) {
+pub(crate) fn print(report: &CampaignReport, mut json: Value, format: Format) {
     match format {
-        Format::Json => outln!("{json:#}"),
+        Format::Json => {
+            report.add_verdict_to(&mut json);
+            outln!("{json:#}");
+        }
         Format::Text => out!("{}", campaign::text(report)),
         Format::Junit => out!("{}", campaign::junit(report)),
         Format::Github => {
@@ -19,6 +23,14 @@ pub(crate) fn print(report: &CampaignReport, json: &Value, format: Format) {
             summarize_job(&campaign::github_summary(report));
         }
     }
+}
+
+/// The exit code of a campaign. `ended_early` replaces an inconclusive verdict by its cause, such as a signal.
+pub(crate) fn exit_code(report: &CampaignReport, ended_early: Option<u8>) -> ExitCode {
+    ExitCode::from(match (report.exit_code(), ended_early) {
+        (checker::exit::INCONCLUSIVE, Some(cause)) => cause,
+        (code, _) => code,
+    })
 }
 
 /// The folder for the page and for failed runs. A quiet command without `--out` writes no files.

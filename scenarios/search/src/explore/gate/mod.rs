@@ -15,6 +15,7 @@ pub use tally::Tally;
 
 use crate::explore::{Record, seed_of};
 use broker_types::lean::LeanMap;
+use checker::{Requirement, RequirementKind, Verdict};
 use reports::kinds::{Decision, Share, Standing};
 use scenarios_file::Software;
 use scenarios_spec::RunSpec;
@@ -24,6 +25,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use xxhash_rust::xxh3::xxh3_64;
 
+/// The check of an inconclusive run, and the line of `--accept` that tolerates a missing fault or mark.
+pub(super) const GAP: &str = "inconclusive";
 /// The most seeds on each side.
 const MOST_SEEDS: usize = 40;
 
@@ -44,10 +47,18 @@ fn without_runs(standing: Standing, note: &str) -> Decision {
     Decision { standing, tested: Share { failed: 1, runs: 1 }, baseline: Share::default(), note: note.to_owned() }
 }
 
+/// A team can accept that a run misses a fault or a mark. No gate excuses a result that was never checked.
+fn waive_coverage(requirement: Requirement) -> Requirement {
+    match requirement.kind {
+        RequirementKind::Fault | RequirementKind::Coverage => requirement.waived(),
+        _ => requirement,
+    }
+}
+
 /// Lets a run with tolerated failures go by the name of its worst other one.
 fn name_open_failure(record: &mut Record, first: &Outcome) {
     let own = || first.kinds.iter().map(|(kind, example)| (record.decisions[kind].standing, kind, example));
-    if let Some((standing, kind, example)) = own().max_by_key(|(standing, kind, _)| (*standing, *kind != series::GAP))
+    if let Some((standing, kind, example)) = own().max_by_key(|(standing, ..)| *standing)
         && !standing.is_tolerated()
         && own().any(|(other, ..)| other.is_tolerated())
         && let Some(problem) = &mut record.problem
@@ -80,8 +91,12 @@ impl Gate {
             None => without_runs(Standing::New, "The file of --accept does not list it."),
         };
         let mut all: Decisions = first.kinds.keys().map(|kind| (kind.clone(), decision(kind))).collect();
+        let is_accepted_gap = !record.is(Verdict::Violation) && first.kinds.keys().all(is_accepted);
         if let Some(baseline) = &self.baseline {
             self.try_seeds((spec, baseline), record, &mut all, run)?;
+        }
+        if is_accepted_gap || self.accepted.has(&record.scenario, GAP) {
+            record.requirements = std::mem::take(&mut record.requirements).into_iter().map(waive_coverage).collect();
         }
         record.decisions = all;
         name_open_failure(record, &first);

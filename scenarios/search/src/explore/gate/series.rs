@@ -7,8 +7,6 @@ use reports::text::counted;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The kind of a run that would prove nothing without its violations.
-pub(super) const GAP: &str = "inconclusive";
 /// A run is worse than the baseline if it harms over this many times as many records as the worst run there.
 const HARM_FACTOR: u64 = 3;
 
@@ -34,9 +32,7 @@ impl Outcome {
 
         if record.fingerprint.is_none() {
             kinds.insert(record.verdict.clone(), why);
-        } else if !is_drawn {
-            kinds.extend(record.gap.clone().map(|gap| (GAP.to_owned(), gap)));
-        } else if record.is(checker::Verdict::Inconclusive) {
+        } else if is_drawn && record.is(checker::Verdict::Inconclusive) {
             kinds.clear();
         }
         let harm = record.account.harmed_records();

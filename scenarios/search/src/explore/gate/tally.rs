@@ -1,7 +1,7 @@
 //! The decisions of all runs of a campaign, pooled by kind. The order of runs does not matter.
 
+use super::GAP;
 use super::rates::{MARGIN, chance, excluded_increase, excludes, sum};
-use super::series::GAP;
 use crate::explore::Record;
 use broker_types::lean::{LeanMap, LeanSet, LeanSort};
 use checker::Verdict;
@@ -154,6 +154,12 @@ impl Tally {
     pub fn tolerates(&self, signature: &str) -> bool {
         let keys = self.by_signature.get(signature);
         keys.is_some_and(|keys| keys.iter().all(|(key, _)| self.standing(key.as_ref()).is_tolerated()))
+    }
+
+    /// The worst standing among the violations of the runs with this signature. `None` if those runs have no violation.
+    pub(crate) fn worst_violation(&self, signature: &str) -> Option<Standing> {
+        let violations = self.by_signature.get(signature)?.iter().filter(|(_, is_violation)| *is_violation);
+        violations.map(|(key, _)| self.standing(key.as_ref())).max()
     }
 
     /// Whether there are decisions, and they leave no violation that is new.

@@ -150,3 +150,21 @@ fn an_accepted_failure_excuses_no_other() {
     assert_eq!([code("a", &[BUG, LOSS]), code("b", &[BUG]), code("b", &[BUG, LOSS])], [0, 0, 10]);
     assert!(Accepted::parse("\nknown").unwrap_err().starts_with("line 2"));
 }
+
+#[test]
+fn a_tolerated_failure_does_not_excuse_the_checks_that_it_has_prevented() {
+    use checker::RequirementKind::{Application, Fault, Runs};
+    let accepting = Gate { accepted: Accepted::parse("late-registration\ninconclusive").unwrap(), ..Gate::default() };
+    // The exit codes with a baseline that has the same gap, with `--accept`, and for a run of the swarm with that baseline.
+    for (gap, codes) in [
+        (Runs.missing(checker::FINAL_CHECKS, "stuck"), [11, 11, 11]),
+        (Application.missing("copies-complete", "it crashed"), [11, 11, 11]),
+        (Fault.missing("required-faults", "it never fired"), [11, 0, 0]),
+    ] {
+        let code = |gate: &Gate, drawn| {
+            let run = Record { drawn, requirements: [gap.clone()].into_iter().collect(), ..record(&[BUG]) };
+            summary(&[decided(gate, "a", run.clone(), always(run.clone(), run))]).exit_code()
+        };
+        assert_eq!([code(&gate(), false), code(&accepting, false), code(&gate(), true)], codes, "{gap:?}");
+    }
+}
