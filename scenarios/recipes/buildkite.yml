@@ -16,7 +16,7 @@ steps:
     timeout_in_minutes: 90
     commands:
       - buildkite-agent artifact download 'kafka-trial/bin/*' . && chmod +x kafka-trial/bin/trial
-      - kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard auto --campaign "$BUILDKITE_BUILD_NUMBER" --out results
+      - kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard auto --campaign "$BUILDKITE_BUILD_NUMBER" --ci-build-id "$BUILDKITE_BUILD_NUMBER" --out results
     # The merge gives the verdict, also on a shard that is missing.
     soft_fail: true
     artifact_paths: results/**/*
@@ -27,7 +27,7 @@ steps:
     commands:
       - buildkite-agent artifact download 'kafka-trial/bin/*' . && chmod +x kafka-trial/bin/trial
       - buildkite-agent artifact download 'results/*' . && mkdir report
-      - kafka-trial/bin/trial merge results --out report --format junit > report/junit.xml
+      - kafka-trial/bin/trial merge results --ci-build-id "$BUILDKITE_BUILD_NUMBER" --out report --format junit > report/junit.xml
     artifact_paths: report/**/*
 
   # Drawn scenarios. The corpus keeps what they have learned. Add `--config server.properties` to test your settings.

@@ -36,7 +36,7 @@ jobs:
       - uses: actions/download-artifact@v4
         with: { name: trial, path: kafka-trial/bin }
       - run: chmod +x kafka-trial/bin/trial
-      - run: kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard ${{ matrix.shard }}/4 --campaign "$GITHUB_RUN_NUMBER" --out results
+      - run: kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard ${{ matrix.shard }}/4 --campaign "$GITHUB_RUN_NUMBER" --ci-build-id "$GITHUB_RUN_NUMBER" --out results
         # The merge gives the verdict, also on a shard that is missing.
         continue-on-error: true
       - uses: actions/upload-artifact@v4
@@ -53,8 +53,8 @@ jobs:
       - uses: actions/download-artifact@v4
         with: { pattern: results-*, path: results }
       - run: chmod +x kafka-trial/bin/trial && mkdir report
-      - run: kafka-trial/bin/trial merge results --out report --format github
-      - run: kafka-trial/bin/trial merge results --out report --format junit > report/junit.xml
+      - run: kafka-trial/bin/trial merge results --ci-build-id "$GITHUB_RUN_NUMBER" --out report --format github
+      - run: kafka-trial/bin/trial merge results --ci-build-id "$GITHUB_RUN_NUMBER" --out report --format junit > report/junit.xml
         if: always()
       # JUnit, the page, and a folder for each failure.
       - uses: actions/upload-artifact@v4

@@ -18,7 +18,7 @@ explore:
   timeout: 90m
   variables: { SEEDS: "2000" }
   script:
-    - kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard auto --campaign "$CI_PIPELINE_IID" --out results
+    - kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard auto --campaign "$CI_PIPELINE_IID" --ci-build-id "$CI_PIPELINE_IID" --out results
   # The merge gives the verdict, also on a shard that is missing.
   allow_failure: true
   artifacts:
@@ -30,7 +30,7 @@ merge:
   needs: [install-trial, explore]
   script:
     - mkdir report
-    - kafka-trial/bin/trial merge results --out report --format junit > report/junit.xml
+    - kafka-trial/bin/trial merge results --ci-build-id "$CI_PIPELINE_IID" --out report --format junit > report/junit.xml
   artifacts:
     when: always
     reports:

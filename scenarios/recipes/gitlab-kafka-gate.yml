@@ -29,7 +29,7 @@ build-kafka:
   script:
     - >-
       kafka-trial/bin/trial explore $TESTED --baseline "$BASELINE" --accept accepted-failures.txt
-      --runs "$SEEDS" --shard auto --campaign "$CI_PIPELINE_IID" --out "results/$PART"
+      --runs "$SEEDS" --shard auto --campaign "$CI_PIPELINE_IID" --ci-build-id "$CI_PIPELINE_IID" --out "results/$PART"
   # The merge gives the verdict, also on a shard that is missing.
   allow_failure: true
   artifacts:
@@ -51,7 +51,7 @@ merge:
     matrix: [{ PART: [patch, upgrade] }]
   script:
     - mkdir report
-    - kafka-trial/bin/trial merge "results/$PART" --out report --format junit > report/junit.xml
+    - kafka-trial/bin/trial merge "results/$PART" --ci-build-id "$CI_PIPELINE_IID" --out report --format junit > report/junit.xml
   artifacts:
     when: always
     reports:

@@ -2,7 +2,10 @@
 #
 #   kubectl apply -f kubernetes.yml
 #
-# When the job has ended, `trial merge /results/1` gives the verdict, in any pod that mounts the claim.
+# When the job has ended, `trial merge /results/1 --ci-build-id UID` gives the verdict, in any pod that mounts the claim. The UID keeps
+# the results of an earlier job out of the verdict. This command prints it:
+#
+#   kubectl get job trial-1 -o jsonpath='{.metadata.uid}'
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -27,8 +30,11 @@ spec:
         - name: trial
           image: YOUR-IMAGE
           command: [trial, explore, --swarm, --corpus, /results/corpus, --runs, "20000", --campaign, "1", --shard, auto, --out, /results/1]
-          # The same as `completions`: Kubernetes provides only the index.
-          env: [{ name: TRIAL_SHARDS, value: "8" }]
+          env:
+            # The same as `completions`: Kubernetes provides only the index.
+            - { name: TRIAL_SHARDS, value: "8" }
+            - name: TRIAL_CI_BUILD_ID
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']" } }
           resources:
             limits: { cpu: "4", memory: 8Gi }
           volumeMounts: [{ name: results, mountPath: /results }]

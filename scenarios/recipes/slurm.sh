@@ -17,11 +17,14 @@ if [ "${1:-}" = --hunt ]; then command=hunt; shift; fi
 trial=$(command -v trial) || { echo 'slurm.sh: trial is not in PATH' >&2; exit 2; }
 mkdir -p "$out"
 
+# The merge takes only the shards that this call has run or continued. DIR can still have those of an earlier call.
+id=$HOSTNAME-$$-$(date +%s)
+
 # A failed shard must not skip the merge, which gives the verdict.
 sbatch --wait --requeue --job-name trial --array "0-$((shards - 1))" --cpus-per-task "$cpus" --output "$out/job-%a.log" \
-  /dev/stdin "$trial" "$command" --shard auto --jobs "$cpus" --out "$out" "$@" >&2 <<'JOB' || true
+  /dev/stdin "$trial" "$command" --shard auto --jobs "$cpus" --out "$out" --ci-build-id "$id" "$@" >&2 <<'JOB' || true
 #!/bin/sh
 exec "$@"
 JOB
 
-exec "$trial" merge "$out" --out "$out"
+exec "$trial" merge "$out" --out "$out" --ci-build-id "$id"
