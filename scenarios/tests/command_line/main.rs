@@ -32,5 +32,6 @@ mod spellings;
 mod storms;
 mod systems;
 mod user;
+mod verdicts;
 mod waits;
 mod what_if;

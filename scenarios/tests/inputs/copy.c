@@ -1,5 +1,6 @@
 // Copies the batches of in-0 to out-0 on the only broker, and exits. With an argument, it ignores errors of its writes;
 // with `skips-invalid`, only INVALID_RECORD.
+// The variable PARTITION chooses another partition of both topics.
 #include <arpa/inet.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -28,7 +29,7 @@ static void begin(int api, int version) {
 static void partition_of(const char *topic) {
     put(1, 4), put(strlen(topic), 2);
     while (*topic) put(*topic++, 1);
-    put(1, 4), put(0, 4);
+    put(1, 4), put(getenv("PARTITION") ? atoi(getenv("PARTITION")) : 0, 4);
 }
 
 // Sends the request until it has a response.

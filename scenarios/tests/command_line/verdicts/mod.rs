@@ -1,0 +1,217 @@
+//! Exit code 0 needs evidence: for the application as it is now, for the campaign that was asked for, and for each result.
+
+mod property;
+
+use crate::guests::user;
+use crate::user::User;
+use serde_json::Value;
+
+const TOPICS: &str = "--topic in:2 --topic out:2";
+const COPIES: &str = "--copies in:out --expect at-least-once";
+const COPIES_ALL: &str = "PARTITION=0 ./copy\nPARTITION=1 ./copy\n";
+/// It has the size of the correct script, so that only the contents differ.
+const DROPS_HALF: &str = "PARTITION=0 ./copy\nPARTITION=0 ./copy\n";
+const NOT_JUDGED: &str = "The result of the application was not judged; add --check.";
+
+fn explore(flags: &str) -> String {
+    format!("explore one.toml --runs 2 --no-shrink {TOPICS} {COPIES} {flags} -- sh app.sh")
+}
+
+/// The status of each requirement with this name.
+fn statuses<'a>(verdict: &'a Value, name: &str) -> Vec<&'a str> {
+    let own = verdict["requirements"].as_array().unwrap().iter().filter(|listed| listed["name"] == name);
+    own.map(|listed| listed["status"].as_str().unwrap()).collect()
+}
+
+/// A file for `--accept` that tolerates every guarantee of the cluster.
+fn all_guarantees() -> String {
+    checker::CHECKS.iter().map(|check| format!("{}\n", check.id)).collect()
+}
+
+#[test]
+fn stored_runs_count_only_until_the_application_changes() {
+    let Some(user) = user("", COPIES_ALL) else { return };
+    let line = explore("--records 20 --out o");
+    user.sees(&line, 0, &[]);
+    user.sees(&line, 0, &["continues after 2 runs"]);
+
+    // Only the contents show this change.
+    let file = user.0.path().join("app.sh");
+    let modified = file.metadata().unwrap().modified().unwrap();
+    std::fs::write(&file, DROPS_HALF).unwrap();
+    std::fs::File::open(&file).unwrap().set_modified(modified).unwrap();
+    user.sees(&line, 10, &["app.sh has changed", "lacks 10 of 20 keys"]);
+    user.sees("merge o", 10, &["lacks 10 of 20 keys"]);
+
+    user.write("app.sh", COPIES_ALL);
+    user.sees(&line, 0, &["app.sh has changed"]);
+}
+
+#[test]
+fn stored_runs_count_only_until_the_check_the_input_or_a_variable_changes() {
+    let Some(user) = user("", &format!("{COPIES_ALL}test -z \"$BROKEN\"")) else { return };
+    user.write("check.sh", "true");
+    user.write("input", "a\t1\nb\t2\n");
+    let line = explore("--input input --check ./check.sh --out o");
+    user.sees(&line, 0, &[]);
+
+    user.write("input", "a\t1\nb\t3\n");
+    user.sees(&line, 0, &["the input has changed"]);
+
+    let mut with_variable = user.command(&line);
+    with_variable.env("BROKEN", "1");
+    assert!(crate::user::printed(with_variable, 10)[1].contains("the variable BROKEN has changed"));
+    user.sees(&line, 0, &["the variable BROKEN has changed"]);
+
+    user.write("check.sh", "false");
+    user.sees(&line, 10, &["check.sh has changed", "own-check"]);
+}
+
+#[test]
+fn shards_of_two_versions_of_an_application_are_not_merged() {
+    for command in ["explore one.toml --runs 2", "hunt one.toml --simulated --runs 2"] {
+        let Some(user) = user("", COPIES_ALL) else { return };
+        let shard = |index| {
+            user.json(&format!("{command} --shard {index}/2 --out o {TOPICS} {COPIES} --records 20 -- sh app.sh"))
+        };
+        shard(0);
+        user.write("app.sh", &format!("{COPIES_ALL}true\n"));
+        shard(1);
+        user.sees("merge o", 14, &["app.sh differs between runs"]);
+        shard(0);
+        user.sees("merge o", 0, &[]);
+    }
+}
+
+#[test]
+fn a_merge_does_not_pass_a_campaign_that_a_later_command_has_refused() {
+    let user = User::new();
+    let line = "explore tiny.toml --runs 1 --out o";
+    user.sees(line, 0, &[]);
+    user.sees("explore acks-one.toml --runs 1 --out o", 2, &["cannot be continued"]);
+    user.sees("merge o", 11, &["has the results of an earlier campaign"]);
+    user.sees(line, 0, &["continues after 1 run"]);
+    user.sees("merge o", 0, &[]);
+}
+
+#[test]
+fn a_merge_takes_only_the_shards_of_its_ci_build() {
+    let user = User::new();
+    let shard = |index, id| {
+        user.sees(&format!("explore tiny.toml --runs 2 --shard {index}/2 --out o --ci-build-id {id}"), 0, &[])
+    };
+    shard(0, "old");
+    shard(1, "old");
+    user.sees("merge o --ci-build-id new", 11, &["no shard has --ci-build-id new"]);
+    shard(0, "new");
+    user.sees("merge o --ci-build-id new", 11, &["Shard 1 of 2 is missing"]);
+    assert!(shard(1, "new").contains("continues after 1 run"));
+    user.sees("merge o --ci-build-id new", 0, &["2 runs: 2 pass"]);
+}
+
+#[test]
+fn the_recipe_for_slurm_judges_only_the_campaign_of_its_call() {
+    let user = User::new();
+    let sbatch = "#!/bin/sh\nwhile [ \"$1\" != /dev/stdin ]; do shift; done\nshift\nSLURM_ARRAY_TASK_ID=0 SLURM_ARRAY_TASK_COUNT=1 \"$@\"\n";
+    user.write("sbatch", sbatch);
+    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_trial"), user.0.path().join("trial")).unwrap();
+    let call = |code| {
+        let mut recipe = watchdog::command(concat!(env!("CARGO_MANIFEST_DIR"), "/recipes/slurm.sh"));
+        let path = format!("{}:{}", user.0.path().display(), std::env::var("PATH").unwrap());
+        recipe.args(["1", "results", "tiny.toml", "--runs", "1"]).current_dir(&user.0).env_clear().env("PATH", path);
+        crate::user::printed(recipe, code)
+    };
+    call(0);
+    call(0);
+    // The job refuses the stored shard of the first file, and never reaches the shard with the second file.
+    for scenario in [user.read("acks-one.toml"), "name =".to_owned()] {
+        user.write("tiny.toml", &scenario);
+        assert!(call(11)[1].contains("there is no verdict"));
+    }
+}
+
+#[test]
+fn every_format_says_that_nothing_has_judged_the_result_and_none_counts_lost_records() {
+    let Some(user) = user("", DROPS_HALF) else { return };
+    let flags = format!("{TOPICS} --feed in --records 20 -- sh -c");
+    let reads_all = |format: &str, command: &str| {
+        let mut trial = user.command(&format!("--format {format} {command} {flags}"));
+        trial.arg(COPIES_ALL);
+        crate::user::printed(trial, 0)[0].clone()
+    };
+    for command in ["run one.toml --seed 1", "explore one.toml --runs 1", "hunt one.toml --simulated --runs 1"] {
+        for format in ["text", "junit", "github"] {
+            let text = reads_all(format, command);
+            assert!(text.contains(NOT_JUDGED) && !text.contains("records lost"), "{command}: {text}");
+        }
+        let verdict: Value = reads_all("json", command).parse().unwrap();
+        assert_eq!((&verdict["verdict"], statuses(&verdict, "result")), (&"pass".into(), vec!["not-checked"]));
+    }
+    assert!(reads_all("text", "--quiet run one.toml --seed 1").contains("result not checked"));
+    for page in ["hunt.html", "campaign-0000000000000000.html", "one-0000000000000001/report.html"] {
+        assert!(user.read(&format!("target/trial/{page}")).contains(NOT_JUDGED), "{page}");
+    }
+}
+
+#[test]
+fn an_accepted_crash_passes_only_if_each_copy_is_there() {
+    let Some(user) = user("", &format!("{DROPS_HALF}exit 1")) else { return };
+    let line = explore("--records 20 --accept list");
+    for list in ["command", "command\ninconclusive"] {
+        user.write("list", list);
+        let gap = "Not checked (copies-complete): in 2 runs, the run ended while 10 of 20 keys had no copy.";
+        assert!(!user.sees(&line, 11, &["ACCEPTED command", gap]).contains("records lost"));
+    }
+    user.sees(&format!("--format junit {line}"), 11, &["<failure message=\"Not checked (copies-complete)"]);
+    let verdict = user.json(&line);
+    crate::schemas::assert_matches("explore", &verdict);
+    assert_eq!([statuses(&verdict, "command"), statuses(&verdict, "copies-complete")], [["violated"], ["not-checked"]]);
+
+    user.write("app.sh", &format!("{COPIES_ALL}exit 1"));
+    user.sees(&line, 0, &["ACCEPTED command", "records lost 0 of 2"]);
+}
+
+#[test]
+fn a_gate_checks_the_rest_of_a_run_that_fail_fast_would_end() {
+    let user = User::new();
+    user.write("list", &all_guarantees());
+    let line = "explore unclean-early.toml --runs 1 --no-shrink --accept list";
+    user.sees(line, 0, &["ACCEPTED", "unclean-election"]);
+
+    user.edit("unclean-early.toml", ">= 1", ">= 9999");
+    let witness = &user.json(line)["failures"][0]["witness"];
+    user.sees(line, 10, &["NEW expected-by"]);
+    let again = witness["reproduce"].as_str().unwrap().split_once("trial ").unwrap().1;
+    user.sees(again, 10, &["--run-to-end", witness["fingerprint"].as_str().unwrap()]);
+}
+
+#[test]
+fn a_hunt_names_the_faults_that_its_cluster_rules_out() {
+    let Some(user) = user("", COPIES_ALL) else { return };
+    let hunt = format!("hunt one.toml --simulated --runs 1 {TOPICS} {COPIES} --records 20 -- sh app.sh");
+    let leaders = "Changes of the leader were not searched, because in and out have only one replica.";
+    user.sees(&hunt, 0, &[leaders, "Power losses of brokers were not searched", "--set replication.factor=3"]);
+    assert_eq!(statuses(&user.json(&hunt), "power-loss"), ["not-checked"]);
+
+    // The advice works on a cluster whose file leaves the number of replicas to Kafka's default.
+    user.write("server.properties", "node.id=1\nmin.insync.replicas=1");
+    let searches = |flags: &str| {
+        let hunt = format!("hunt --simulated --runs 1 --topic in --config server.properties {flags} -- sh -c");
+        let mut trial = user.command(&hunt);
+        let printed = trial.arg("timeout 20 ./copy; true").output().unwrap().stdout;
+        String::from_utf8(printed).unwrap().matches("were not searched").count()
+    };
+    assert_eq!([searches(""), searches("--set replication.factor=3 --set min.insync.replicas=2")], [2, 0]);
+}
+
+#[test]
+fn a_campaign_names_the_runs_that_its_time_has_left_out() {
+    let user = User::new();
+    user.sees("explore tiny.toml --runs 2 --out o", 0, &[]);
+    let shard = user.read("o/shard-0-of-1.jsonl");
+    user.write("o/shard-0-of-1.jsonl", &shard.split_inclusive('\n').take(2).collect::<String>());
+
+    let remark = "The campaign ended without 1 of the 2 planned runs.";
+    user.sees("explore tiny.toml --runs 2 --out o --time 0.001ms", 0, &[remark]);
+    user.sees("merge o", 0, &[remark]);
+}
