@@ -13,7 +13,11 @@ pub struct Totals(Vec<(Kind, u64, String)>);
 impl From<&Account> for Totals {
     fn from(account: &Account) -> Self {
         let text = |kind| account.worst(kind).map(super::Entry::text).unwrap_or_default();
-        Totals(account.totals().into_iter().map(|(kind, total)| (kind, total, text(kind))).collect())
+        // A run without records has not shown that none is lost.
+        let is_counted = |(kind, total): &(Kind, u64)| {
+            *total > 0 || !matches!(kind, Kind::Lost | Kind::WrittenTwice) || account.doubt(*kind).is_none()
+        };
+        Totals(account.totals().into_iter().filter(is_counted).map(|(kind, total)| (kind, total, text(kind))).collect())
     }
 }
 

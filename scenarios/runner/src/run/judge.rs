@@ -102,6 +102,7 @@ pub(super) fn judge(
         faults_without_effect: evidence.without_effect,
     };
     requirements.extend(progress.requirements());
+    requirements.extend(achieved(scenario, &report.marks, &evidence.faults, &progress));
     requirements.extend(judged.requirements);
 
     report.violations = checks.iter().flat_map(|check| check.violations.clone()).collect();
@@ -185,6 +186,24 @@ pub(super) fn judge(
     }
     software.name_known_bugs(report, &evidence.shared.signs(), &layout);
     super::limits::judge(report, &scenario.expect.at_most);
+}
+
+/// The required faults that had an effect, and the expected marks that were reached. `progress` has the others.
+fn achieved(
+    scenario: &Scenario,
+    marks: &BTreeMap<String, u64>,
+    faults: &[reports::FaultLine],
+    progress: &Progress,
+) -> Requirements {
+    let mut all = Requirements::default();
+    let required = faults.iter().filter(|fault| fault.required).count() as u64;
+    if required > 0 && progress.faults_without_effect.is_empty() && progress.stuck.is_none() {
+        all.add(RequirementKind::Fault.held("required-faults", required));
+    }
+    for mark in scenario.expect.marks.iter().map(ToString::to_string) {
+        all.extend(marks.get(&mark).map(|count| RequirementKind::Coverage.held(&mark, *count)));
+    }
+    all
 }
 
 fn slow(check: &CheckResult) -> Option<reports::Slow> {

@@ -106,6 +106,9 @@ impl Summary {
         }
         all.extend(self.of_determinism());
         all.extend(self.of_swarm());
+        for name in self.never_held() {
+            all.add(Coverage.skipped(name, &format!("This assertion held in no run: {}", broker_types::OneLine(name))));
+        }
 
         // A violation counts below, under the name of its check.
         let others = self.open_failures().filter(|failure| self.tally.worst_violation(&failure.signature).is_none());

@@ -38,7 +38,10 @@ pub struct Header {
 impl Header {
     /// `arguments` are those of an application and of a gate.
     pub fn of(plan: &Plan, arguments: &str) -> io::Result<Self> {
-        let text = |scenario: &Scenario| format!("{} {}", scenario.to_toml(), scenario.cluster.software.is_derived);
+        // The file of a scenario shows neither where its settings came from, nor how its facts are gathered.
+        let text = |scenario: &Scenario| {
+            format!("{} {:?} {}", scenario.to_toml(), scenario.cluster.given, scenario.cluster.software.is_derived)
+        };
         let scenarios = plan.scenarios.iter().map(|named| text(&named.scenario)).collect::<String>() + arguments;
         let digest = format!("{:016x}", xxh3_64(scenarios.as_bytes()));
         Ok(Header {

@@ -279,7 +279,7 @@ impl Summary {
     }
 
     /// The assertions of the application that have to hold at least once, and have not.
-    fn never_held(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn never_held(&self) -> impl Iterator<Item = &str> {
         self.marks
             .iter()
             .filter_map(|(name, count)| name.strip_prefix(reports::guests::ASSERTION).filter(|_| *count == 0))
@@ -357,9 +357,6 @@ impl Summary {
             groups
         };
         let mut remarks = Vec::new();
-        remarks.extend(
-            self.never_held().map(|name| format!("This assertion held in no run: {}", broker_types::OneLine(name))),
-        );
         if let (runs, Some((slow, command))) = &self.slow {
             remarks.push(format!(
                 "Slow, but not stuck: {}. At worst, {}: {command}",

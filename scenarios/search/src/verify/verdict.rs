@@ -84,6 +84,7 @@ impl Parts {
             campaign.require([Runs.skipped("scenarios", &reason)]);
         }
         campaign.require(self.of_leaks());
+        campaign.require(self.demands.is_unchanged.then(|| Coverage.held("same-bytecode", 1)));
 
         // A new failure ends the runs, so what they then lack is no news.
         if !Self::has_failed(campaign.exit_code()) {

@@ -215,3 +215,11 @@ fn a_campaign_names_the_runs_that_its_time_has_left_out() {
     user.sees("explore tiny.toml --runs 2 --out o --time 0.001ms", 0, &[remark]);
     user.sees("merge o", 0, &[remark]);
 }
+
+#[test]
+fn a_campaign_without_records_counts_no_lost_ones() {
+    let user = User::new();
+    user.write("empty.toml", "name = 'empty'\nrun.duration = '1s'");
+    assert!(!user.sees("explore empty.toml --runs 1", 0, &[]).contains("records lost"));
+    user.sees("explore empty.toml tiny.toml --runs 2", 0, &["records lost 0 of 1"]);
+}
