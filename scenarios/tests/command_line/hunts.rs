@@ -37,6 +37,8 @@ fn a_shard_is_run_again_and_its_failure_without_faults_reaches_the_merge() {
 
     user.edit("app.sh", "exec ./copy", "exit 3");
     user.sees(&shard(1), 10, &["exit code 3"]);
+    user.sees("merge shards", 14, &["app.sh differs between runs"]);
+    user.json(&shard(0));
     user.sees("merge shards", 10, &["exit code 3", "That happened without any fault"]);
     user.sees(&hunt("--runs 1 --shard 1/2 --no-kills --out shards"), 10, &[]);
     user.sees("merge shards", 14, &["cannot be merged"]);

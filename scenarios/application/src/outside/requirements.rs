@@ -16,7 +16,8 @@ impl Goal {
             (COPIES_COMPLETE, copies.is_some()),
             ("copies-once", copies.is_some_and(|feed| feed.guarantee == Some(Guarantee::ExactlyOnce))),
             ("copies-committed", copies.is_some_and(|feed| feed.has_aborted)),
-            (SAME_RESULT, self.compares_results()),
+            // The runs that find the reference have nothing to compare with.
+            (SAME_RESULT, self.compares_results() && self.reference.is_some()),
             (reports::OWN_CHECK, self.has_check),
         ];
         checks.into_iter().filter(|(_, is_asked)| *is_asked).map(|(name, _)| name)

@@ -41,12 +41,11 @@ fn rank(record: &Record, hash: u64) -> Rank {
 pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitCode> {
     let corpora = args.corpus.as_deref().map(|dir| super::corpus::merge(&args.dirs, dir, common.quiet)).transpose()?;
     let files = files(&args.dirs, &corpora.unwrap_or_default())?;
-    let files = match &args.ci.ci_build_id {
-        Some(id) => of_ci_build(files, id)?,
+    if files.is_empty() && args.ci.ci_build_id.is_none() {
         // Only corpora were merged.
-        None if files.is_empty() => return Ok(ExitCode::SUCCESS),
-        None => files,
-    };
+        return Ok(ExitCode::SUCCESS);
+    }
+    let files = current(files, args.ci.ci_build_id.as_deref())?;
 
     let plan = common_plan(&files)?;
     let (mut copies, mut finished, mut reductions) = (LeanMap::new(), LeanMap::new(), Vec::new());
@@ -89,8 +88,7 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
         sentence(&missing, shards, "missing"),
         sentence(&unfinished, shards, &format!("unfinished; the same {advice} a shard")),
     ];
-    let gaps: Vec<String> =
-        of_shards.into_iter().flatten().chain(files.iter().find_map(|file| refusal(file))).collect();
+    let gaps: Vec<String> = of_shards.into_iter().flatten().collect();
     report.require(gaps.iter().map(|gap| RequirementKind::Runs.missing("shards", gap)));
     if gaps.is_empty() && parts.is_none() {
         // A finished shard lacks runs only if its time was over.
@@ -121,39 +119,33 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
     Ok(ExitCode::from(report.exit_code()))
 }
 
-/// The shards that a command with this `--ci-build-id` has begun or continued last.
-fn of_ci_build(files: LeanSet<PathBuf>, id: &str) -> Result<LeanSet<PathBuf>, ExitCode> {
-    let mut own = LeanSet::new();
+/// Leaves out the shards of earlier campaigns, which then count as missing.
+fn current(files: LeanSet<PathBuf>, ci_build_id: Option<&str>) -> Result<LeanSet<PathBuf>, ExitCode> {
+    let mut current = LeanSet::new();
     for file in files {
-        let mut reader = Reader::open(&file).map_err(|error| invalid(&file, error))?;
-        reader.runs(&mut |_, _| {}).map_err(|error| invalid(&file, error))?;
-        if reader.ci_build_id.as_deref() == Some(id) {
-            own.insert(file);
+        let note = refusal_of(&file);
+        let why = if note.exists() {
+            format!("a later command asked for another campaign; delete {} to merge it all the same", note.display())
+        } else if ci_build_id.is_some() && ci_build_of(&file)?.as_deref() != ci_build_id {
+            "it does not have this --ci-build-id".to_owned()
         } else {
-            eprintln!("note: {} is left out, because it has another --ci-build-id", file.display());
-        }
+            current.insert(file);
+            continue;
+        };
+        eprintln!("note: {} is left out, because {why}", file.display());
     }
-    if own.is_empty() {
-        eprintln!(
-            "trial: no shard has --ci-build-id {}, so there is no verdict; see the logs of its jobs",
-            broker_types::OneLine(id)
-        );
+    if current.is_empty() {
+        eprintln!("trial: no shard belongs to the last campaign, so there is no verdict; see the logs of its jobs");
         return Err(ExitCode::from(INCONCLUSIVE));
     }
-    Ok(own)
+    Ok(current)
 }
 
-/// Why the results in this file may not be the ones that were asked for.
-fn refusal(file: &Path) -> Option<String> {
-    let note = refusal_of(file);
-    note.exists().then(|| {
-        format!(
-            "{} has the results of an earlier campaign: a later command asked for another one, and did not run. \
-             Give that command another --out, or delete {} to merge the earlier campaign.",
-            file.display(),
-            note.display()
-        )
-    })
+/// The `--ci-build-id` of the last command that has begun or continued a shard with that flag.
+fn ci_build_of(file: &Path) -> Result<Option<String>, ExitCode> {
+    let mut reader = Reader::open(file).map_err(|error| invalid(file, error))?;
+    reader.runs(&mut |_, _| {}).map_err(|error| invalid(file, error))?;
+    Ok(reader.ci_build_id)
 }
 
 /// Shows each failure of a hunt by the shard that has reduced it furthest. Without `dir`, its folder stays beside that shard.

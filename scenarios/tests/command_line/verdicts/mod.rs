@@ -89,7 +89,7 @@ fn a_merge_does_not_pass_a_campaign_that_a_later_command_has_refused() {
     let line = "explore tiny.toml --runs 1 --out o";
     user.sees(line, 0, &[]);
     user.sees("explore acks-one.toml --runs 1 --out o", 2, &["cannot be continued"]);
-    user.sees("merge o", 11, &["has the results of an earlier campaign"]);
+    user.sees("merge o", 11, &["a later command asked for another campaign", "there is no verdict"]);
     user.sees(line, 0, &["continues after 1 run"]);
     user.sees("merge o", 0, &[]);
 }
@@ -102,7 +102,7 @@ fn a_merge_takes_only_the_shards_of_its_ci_build() {
     };
     shard(0, "old");
     shard(1, "old");
-    user.sees("merge o --ci-build-id new", 11, &["no shard has --ci-build-id new"]);
+    user.sees("merge o --ci-build-id new", 11, &["does not have this --ci-build-id", "there is no verdict"]);
     shard(0, "new");
     user.sees("merge o --ci-build-id new", 11, &["Shard 1 of 2 is missing"]);
     assert!(shard(1, "new").contains("continues after 1 run"));
@@ -207,13 +207,9 @@ fn a_hunt_names_the_faults_that_its_cluster_rules_out() {
 #[test]
 fn a_campaign_names_the_runs_that_its_time_has_left_out() {
     let user = User::new();
-    user.sees("explore tiny.toml --runs 2 --out o", 0, &[]);
-    let shard = user.read("o/shard-0-of-1.jsonl");
-    user.write("o/shard-0-of-1.jsonl", &shard.split_inclusive('\n').take(2).collect::<String>());
-
-    let remark = "The campaign ended without 1 of the 2 planned runs.";
-    user.sees("explore tiny.toml --runs 2 --out o --time 0.001ms", 0, &[remark]);
-    user.sees("merge o", 0, &[remark]);
+    for words in ["explore tiny.toml --runs 99999 --time 1s --jobs 1 --out o", "merge o"] {
+        user.sees(words, 0, &["The campaign ended without", "of the 99,999 planned runs."]);
+    }
 }
 
 #[test]

@@ -121,6 +121,7 @@ fn a_cut_or_foreign_shard_is_refused_in_one_sentence() {
     folder.refuses("explore good.toml --seeds 2 --out a --set min.insync.replicas=1", 2, "settings differs");
     folder.refuses("explore good.toml --out good.toml", 2, "good.toml");
     assert_eq!(folder.read("a/shard-0-of-1.jsonl"), text);
+    folder.trial("explore good.toml --seeds 2 --out a", 0);
 
     let mut run: Value = serde_json::from_str(lines[1]).unwrap();
     run["run"]["fingerprint"] = "0".repeat(32).into();
