@@ -22,8 +22,7 @@ const OF_CONTROLLERS: [&str; 7] = [
 const OF_BOTH: [&str; 7] =
     ["connection", "default.replication.", "max.connections", "metadata.", "num.partitions", "queued.", "socket."];
 const MINIMUM: &str = "min.insync.replicas";
-/// These keys decide whether an acknowledged record survives. If one is unknown, the run has the value that can lose records.
-const LESS_SAFE: [(&str, &str); 2] = [(MINIMUM, "1"), ("unclean.leader.election.enable", "true")];
+const UNCLEAN: &str = "unclean.leader.election.enable";
 /// A cluster that began with this version or a later one takes its minimum from its first controller (KIP-966).
 const MINIMUM_OF_CONTROLLERS: (u32, u32) = (4, 1);
 const ROLES: [Role; 2] = [Role::Broker, Role::Controller];
@@ -31,7 +30,7 @@ const ROLES: [Role; 2] = [Role::Broker, Role::Controller];
 /// The settings for all simulated nodes.
 pub(crate) struct Merged {
     pub(crate) shown: Properties,
-    /// The less safe values of keys that are unknown.
+    /// See [`Found::if_unknown`].
     pub(crate) assumed: Properties,
 }
 
@@ -99,6 +98,17 @@ impl Found {
         })
     }
 
+    /// For a key that decides whether an acknowledged record survives: the value of a run whose files cannot show it. That is the
+    /// less safe one of Kafka's default and of the values of other nodes.
+    fn if_unknown(&self, key: &KafkaKey) -> Option<&'static str> {
+        match key.name {
+            MINIMUM => Some("1"),
+            UNCLEAN if self.nodes.iter().any(|node| self.changed_value(Some(node), key).is_some()) => Some("true"),
+            UNCLEAN => Some("false"),
+            _ => None,
+        }
+    }
+
     /// The value that counts for a key that the files show.
     ///
     /// # Errors
@@ -152,7 +162,7 @@ impl Found {
     pub(crate) fn merged(&mut self, matters: &dyn Fn(&KafkaKey) -> bool) -> Result<Merged, String> {
         let mut merged = Merged { shown: self.listed(), assumed: Properties::new() };
         let mut differences = Vec::new();
-        // Each gap is named, with the less safe values that it causes.
+        // Each gap is named, with the values that the run assumes for it.
         let of_nodes = self.nodes.iter().filter_map(|node| node.gap.clone());
         let all_gaps = of_nodes.chain(ROLES.into_iter().filter_map(|role| self.missing(role)));
         let mut gaps: BTreeMap<Gap, Vec<String>> = all_gaps.map(|gap| (gap, Vec::new())).collect();
@@ -160,11 +170,11 @@ impl Found {
         for key in KafkaKey::all().iter().filter(|key| matters(key)) {
             let name = key.name.to_owned();
             merged.shown.remove(&name);
-            if let Some((_, value)) = LESS_SAFE.iter().find(|(guarded, _)| *guarded == name)
+            if let Some(value) = self.if_unknown(key)
                 && let Some(gap) = self.gap_for(&name)
             {
                 gaps.entry(gap).or_default().push(format!("{name}={value}"));
-                merged.assumed.insert(name, (*value).to_owned());
+                merged.assumed.insert(name, value.to_owned());
                 continue;
             }
             match self.choose(key) {
@@ -190,7 +200,7 @@ impl Found {
 fn sentence(Gap { cause, missing_file, .. }: &Gap, assumed: &[String]) -> String {
     let values = match assumed {
         [] => "the defaults of omitted keys".to_owned(),
-        _ => format!("the less safe {}, and the defaults of other omitted keys", assumed.join(" and ")),
+        _ => format!("{}, and the defaults of other omitted keys", assumed.join(" and ")),
     };
     format!(
         "{cause}, so some settings are unknown. The run assumes {values}. Add {missing_file} with another --config, or use --set."

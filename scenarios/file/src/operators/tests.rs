@@ -164,20 +164,21 @@ fn a_value_for_the_whole_cluster_counts_for_each_role() {
 
 #[test]
 fn a_value_of_a_role_without_a_file_is_unknown_and_not_the_safer_one() {
-    let both = "less safe min.insync.replicas=1 and unclean.leader.election.enable=true";
+    let both = "min.insync.replicas=1 and unclean.leader.election.enable=false";
     for roles in ["broker", "BROKER", "${ROLES}"] {
-        assert_safety(&[&BROKER.replace("broker", roles)], "1 true", Some(both));
+        assert_safety(&[&BROKER.replace("broker", roles)], "1 false", Some(both));
     }
-    assert_safety(&[&LOGGED.replace("node.id = 1", "process.roles = [broker]")], "1 true", Some(both));
+    assert_safety(&[&LOGGED.replace("node.id = 1", "process.roles = [broker]")], "1 false", Some(both));
+    assert_safety(&[&format!("{BROKER}\nunclean.leader.election.enable=true")], "1 true", Some("enable=true"));
     assert_safety(&[CONTROLLER], "1 false", Some("No file describes a broker"));
     // This listing shows that the cluster has no minimum of its own.
     let listed = description("min.insync.replicas", &[("STATIC_BROKER", "2"), ("DEFAULT", "1")]);
-    assert_safety(&[&listed], "2 true", Some("less safe unclean"));
+    assert_safety(&[&listed], "2 false", Some("assumes unclean"));
     let changed = listed.replace("All configs", "Dynamic configs");
-    assert_safety(&[&changed], "2 true", Some("Without --all"));
+    assert_safety(&[&changed], "2 false", Some("Without --all"));
 
     let (values, unknown) = safety(&[BROKER], &["min.insync.replicas=2", "unclean.leader.election.enable=false"]);
-    assert_eq!((&*values, unknown.contains("less safe")), ("2 false", false));
+    assert_eq!((&*values, unknown.contains("replicas=")), ("2 false", false));
 }
 
 #[test]
@@ -212,18 +213,18 @@ fn service(image: &str, more: &str) -> String {
 fn a_mount_or_a_command_that_can_change_the_settings_is_named() {
     let (bitnami, apache) = ("bitnami/kafka:4.0", "apache/kafka");
     for (image, more, values, unknown) in [
-        (bitnami, "volumes: ['./kafka:/bitnami/kafka/config/:ro']", "1 true", Some("mounts /bitnami/kafka/config")),
-        (bitnami, r"volumes: ['C:\kafka:/bitnami']", "1 true", Some("mounts /bitnami,")),
-        (bitnami, "volumes: ['${DIR:-/srv}:/own']", "1 true", Some("mounts /own")),
-        (bitnami, "volumes: [{ type: volume, source: a, target: /bitnami/kafka/config }]", "1 true", Some("mounts")),
-        (bitnami, "configs: [{ source: a, target: /own/server.properties }]", "1 true", Some("/own/server.prop")),
-        (bitnami, "volumes_from: [other]", "1 true", Some("another container")),
+        (bitnami, "volumes: ['./kafka:/bitnami/kafka/config/:ro']", "1 false", Some("mounts /bitnami/kafka/config")),
+        (bitnami, r"volumes: ['C:\kafka:/bitnami']", "1 false", Some("mounts /bitnami,")),
+        (bitnami, "volumes: ['${DIR:-/srv}:/own']", "1 false", Some("mounts /own")),
+        (bitnami, "volumes: [{ type: volume, source: a, target: /bitnami/kafka/config }]", "1 false", Some("mounts")),
+        (bitnami, "configs: [{ source: a, target: /own/server.properties }]", "1 false", Some("/own/server.prop")),
+        (bitnami, "volumes_from: [other]", "1 false", Some("another container")),
         (bitnami, "volumes: ['data:/bitnami', './tls:/bitnami/kafka/config/certs']", "2 false", None),
-        (apache, "volumes: ['./kafka:/mnt/shared/config']", "2 true", Some("mounts /mnt/shared/config")),
+        (apache, "volumes: ['./kafka:/mnt/shared/config']", "2 false", Some("mounts /mnt/shared/config")),
         (apache, "volumes: ['./data:/var/lib/kafka/data']", "2 false", None),
-        (apache, "command: kafka-server-start.sh /etc/own", "1 true", Some("its own command")),
+        (apache, "command: kafka-server-start.sh /etc/own", "1 false", Some("its own command")),
         (apache, "command: [/etc/kafka/docker/run]", "2 false", None),
-        ("example/own-kafka", "", "2 true", Some("An image is unknown")),
+        ("example/own-kafka", "", "2 false", Some("An image is unknown")),
     ] {
         assert_safety(&[&service(image, more)], values, unknown);
     }

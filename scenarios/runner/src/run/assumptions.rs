@@ -67,6 +67,9 @@ fn other_node_settings(scenario: &Scenario, described: &Properties) -> Vec<Assum
 
 fn other_topic_settings(scenario: &Scenario, described: &Properties) -> Vec<Assumption> {
     let mut all = Vec::new();
+    let is_uncertain =
+        scenario.cluster.given.assumptions.iter().any(|given| given.kind == reports::AssumptionKind::Unknown);
+    let your = if is_uncertain { "the assumed" } else { "your" };
     let mut topics = Vec::from_iter(&scenario.topics);
     for step in &scenario.steps {
         if let Action::CreateTopic(topic) = &step.action {
@@ -80,7 +83,8 @@ fn other_topic_settings(scenario: &Scenario, described: &Properties) -> Vec<Assu
             && real != replicas
         {
             all.push(
-                Setting.decisive(format!("A topic has a replication factor of {replicas}, but your {key} is {real}.")),
+                Setting
+                    .decisive(format!("A topic has a replication factor of {replicas}, but {your} {key} is {real}.")),
             );
         }
         for key in config_keys(ConfigScope::Topic) {
@@ -89,7 +93,7 @@ fn other_topic_settings(scenario: &Scenario, described: &Properties) -> Vec<Assu
                 && own.to_string() != real
             {
                 let text =
-                    format!("Topic {} has its own {}={own}, but your {default} is {real}.", topic.name, key.name);
+                    format!("Topic {} has its own {}={own}, but {your} {default} is {real}.", topic.name, key.name);
                 all.push(Setting.decisive(text));
             }
         }
