@@ -3,23 +3,23 @@
 pub(crate) mod accounts;
 mod github;
 mod junit;
+mod text;
 
 pub use github::{github_annotations, github_summary};
 pub use junit::junit;
+pub(crate) use text::ending;
+pub use text::text;
 
 use crate::account::Accounts;
 use crate::allowed::{Allowance, rule};
-use crate::text::{counted, number, wrapped};
+use crate::text::{counted, number};
 use broker_types::lean::{LeanMap, LeanSet};
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::time::Duration;
 
-/// At most this many failures are described; the others only have a name.
-const DESCRIBED: usize = 5;
 /// At most this many other failures are named.
 const NAMED: usize = 5;
-/// Notes are left out of a summary that would have more lines.
+/// The notes of a summary take fewer lines than this.
 const LINES: usize = 30;
 
 /// A finished or interrupted campaign.
@@ -195,6 +195,8 @@ pub struct FailureReport {
     pub count: u64,
     /// `An acknowledged record is gone: orders-0, offset 199.`
     pub what: String,
+    /// The faults of that failure's run, in words. Empty if it had none, or if an older build has stored it.
+    pub faults: String,
     /// The smallest run that shows it.
     pub seed: String,
     pub events: u64,
@@ -232,81 +234,15 @@ pub struct Guarantee {
     pub violated: u64,
 }
 
-/// A summary of at most 30 lines. The kinds of a gate, the assumptions and the accounts come in addition, and the inconclusive runs and the faults of the swarm.
-#[must_use]
-pub fn text(report: &CampaignReport) -> String {
-    let mut text = failures_text(report);
-    let _ = writeln!(text, "{}", result(report));
-    let (repeated, different) = report.repeated;
-    let repeated = counted(repeated, "run");
-    if !report.has_outside_clients {
-        let _ = writeln!(text, "{repeated} repeated in another process, {different} with another fingerprint");
-    }
-    text.extend(report.gaps.iter().map(|gap| format!("{gap}\n")));
-    text.extend(report.unchecked().iter().chain(&report.remarks).map(|remark| wrapped(remark, 0) + "\n"));
-    for note in notes(report).iter().map(|note| wrapped(note, 0)) {
-        if text.lines().count() + note.lines().count() >= LINES {
-            text.push_str("… and more; --format json lists all allowed findings and all checks that were turned off\n");
-            break;
-        }
-        let _ = writeln!(text, "{note}");
-    }
-    text += &crate::assumptions::text(&report.assumptions, Some("--format json"), 0);
-    text += &accounts::text(report);
-    text.extend((report.drawn > 0).then(|| swarm_text(report)));
-    text + &crate::kinds::text(&report.kinds)
-}
-
-pub(crate) fn failures_text(report: &CampaignReport) -> String {
-    let mut text = String::new();
-    for failure in report.failures.iter().take(DESCRIBED) {
-        let runs = counted(failure.count, "run");
-        let _ = writeln!(text, "FAIL  {} · {} · {runs}", failure.scenario, failure.check);
-        let _ = writeln!(text, "{}", wrapped(&failure.what, 6));
-        let _ = writeln!(text, "      {}", failure.reproduce);
-        if let Some(folder) = failure.smallest.as_ref().or(failure.folder.as_ref()) {
-            let _ = writeln!(text, "      {folder}");
-        }
-        if let Some(line) = &failure.test_fix {
-            let _ = writeln!(text, "      Test a fix: {line}");
-        }
-    }
-    let others = report.failures.get(DESCRIBED..).unwrap_or_default();
-    for failure in others.iter().take(NAMED) {
-        let runs = counted(failure.count, "run");
-        let _ = writeln!(text, "FAIL  {} · {} · {runs} · seed {}", failure.scenario, failure.check, failure.seed);
-    }
-    if others.len() > NAMED {
-        let _ = writeln!(text, "      and {}", counted((others.len() - NAMED) as u64, "more failure"));
-    }
-    text
-}
-
-fn swarm_text(report: &CampaignReport) -> String {
-    let mut text = String::new();
-    for group in report.inconclusive.iter().take(NAMED) {
-        let _ = writeln!(text, "INCONCLUSIVE  {} · {}", counted(group.count, "run"), group.reproduce);
-        let _ = writeln!(text, "{}", wrapped(&group.what, 6));
-    }
-    if report.inconclusive.len() > NAMED {
-        let _ = writeln!(text, "      and {}", counted((report.inconclusive.len() - NAMED) as u64, "more reason"));
-    }
-
-    let (all, idle) = (report.faults.len(), report.faults_without_effect().len());
-    let _ = writeln!(text, "{} of {all} kinds of fault took effect; the page and JSON have the counts.", all - idle);
-    text.extend(report.reach.sentence().map(|line| line + "\n"));
-    text
-}
-
-/// `500 runs: 499 pass, 1 violation; 1 different failure`
+/// `500 runs: 498 pass, 2 violations`
 pub(crate) fn result(report: &CampaignReport) -> String {
-    let verdicts: Vec<String> =
-        report.verdicts.iter().map(|(name, count)| format!("{} {name}", number(*count))).collect();
-    let verdicts = if verdicts.is_empty() { String::new() } else { format!(": {}", verdicts.join(", ")) };
-    let failures = match report.failures.len() {
-        0 => String::new(),
-        some => format!("; {}", counted(some as u64, "different failure")),
+    let count_of = |(name, count): (&String, &u64)| match name.as_str() {
+        "violation" | "panic" | "hang" => counted(*count, name),
+        "crash" if *count > 1 => format!("{} crashes", number(*count)),
+        _ => format!("{} {name}", number(*count)),
     };
+    let verdicts: Vec<String> = report.verdicts.iter().map(count_of).collect();
+    let verdicts = if verdicts.is_empty() { String::new() } else { format!(": {}", verdicts.join(", ")) };
     let allowed = match report.passed_with_findings {
         0 => String::new(),
         some => format!("; {} passed with allowed findings", number(some)),
@@ -315,7 +251,7 @@ pub(crate) fn result(report: &CampaignReport) -> String {
         Some(planned) => format!("{} of {}", number(report.runs), counted(planned, "run")),
         None => counted(report.runs, "run"),
     };
-    format!("{runs}{verdicts}{allowed}{failures}")
+    format!("{runs}{verdicts}{allowed}")
 }
 
 #[cfg(test)]
@@ -328,6 +264,7 @@ mod tests {
             check: "lost-write".to_owned(),
             count,
             what: "An acknowledged record is gone: a<b & \"c\"|d, offset 199.".to_owned(),
+            faults: "broker-3 loses power (3.0 s)".to_owned(),
             seed: "0cfbaea74a8cc0e5".to_owned(),
             events: 10_014,
             smallest: None,
@@ -356,7 +293,7 @@ mod tests {
         insta::assert_snapshot!(text(&report(1)));
         let long = text(&report(1000));
         assert!(long.lines().count() <= 30, "{long}");
-        assert!(long.contains("and 990 more failures") && long.contains("1,000 different failures"), "{long}");
+        assert!(long.ends_with("and 992 more failures\n"), "{long}");
     }
 
     #[test]

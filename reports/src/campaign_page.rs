@@ -85,6 +85,7 @@ fn failures(report: &CampaignReport) -> Markup {
                         @if failure.smallest.is_some() { " · " a href={ (folder) "/smallest.toml" } { "Shrunk scenario" } }
                     }
                 }
+                @if !failure.faults.is_empty() { p { strong { "Faults: " } (failure.faults) } }
                 pre { (failure.reproduce) }
                 @if let Some(line) = &failure.test_fix {
                     p { "A changed program gives other runs. This line tests a fix with enough seeds:" }
@@ -232,6 +233,7 @@ mod tests {
     fn names_from_scenarios_are_escaped() {
         let failure = FailureReport {
             test_fix: None,
+            faults: String::new(),
             scenario: "<b>".to_owned(),
             check: "lost-write".to_owned(),
             count: 1,

@@ -96,9 +96,7 @@ impl Verification {
     #[must_use]
     pub fn text(&self) -> String {
         let campaign = &self.campaign;
-        let mut text = format!("{}\n", self.headline());
-        text.extend(self.changes().iter().chain(&campaign.gaps).map(|line| wrapped(line, 2) + "\n"));
-        let _ = writeln!(text, "{}", wrapped(&format!("Build {}", self.build), 2));
+        let mut text = wrapped(&format!("Build {}", self.build), 0) + "\n";
         for PartReport { name, verdict, runs, needed, failed } in &self.parts {
             if runs + needed > 0 {
                 let runs = counted(*runs, "run");
@@ -106,14 +104,17 @@ impl Verification {
             }
         }
 
-        text += &crate::campaign::failures_text(campaign);
-        text += &crate::kinds::text(&campaign.kinds);
         if campaign.failures.is_empty() && campaign.runs > 0 {
             text += &self.held();
             text.extend(self.limits().iter().map(|line| wrapped(line, 0) + "\n"));
         }
-        text.extend(campaign.unchecked().iter().chain(&campaign.remarks).map(|line| wrapped(line, 0) + "\n"));
-        text
+        text.extend(campaign.remarks.iter().map(|line| wrapped(line, 0) + "\n"));
+        text += &crate::kinds::text(&campaign.kinds);
+
+        // People read the end of a CI log.
+        let _ = writeln!(text, "\n{}", self.headline());
+        text.extend(self.changes().iter().map(|line| wrapped(line, 2) + "\n"));
+        text + &crate::campaign::ending(campaign)
     }
 
     fn held(&self) -> String {

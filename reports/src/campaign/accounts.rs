@@ -56,6 +56,10 @@ fn worst_runs(report: &CampaignReport) -> Vec<(String, &String, Option<&String>)
 
 pub(super) fn text(report: &CampaignReport) -> String {
     let mut text = columns(&table(report), 2);
+    // The worst run is often another one than the failed run, and would distract from that.
+    if !report.failures.is_empty() {
+        return text;
+    }
     for (sentence, command, folder) in worst_runs(report) {
         let _ = writeln!(text, "{}", wrapped(&sentence, 0));
         text.extend(

@@ -17,7 +17,7 @@ pub fn github_annotations(report: &CampaignReport) -> String {
     let title = |text: &str| escaped(text).replace(':', "%3A").replace(',', "%2C");
     let lines = report.failures.iter().take(ANNOTATIONS).map(|failure| {
         let heading = title(&format!("{} / {}", failure.scenario, failure.check));
-        format!("::error title={heading}::{}%0A{}\n", escaped(&failure.what), escaped(&failure.reproduce))
+        format!("::error title={heading}::{}%0A{}\n", escaped(&with_faults(failure)), escaped(&failure.reproduce))
     });
     let gaps =
         (!report.gaps.is_empty()).then(|| format!("::error title=campaign::{}\n", escaped(&report.gaps.join(" "))));
@@ -45,8 +45,8 @@ pub fn github_summary(report: &CampaignReport) -> String {
         text.push_str("\n| scenario | first violation | runs | what broke | run it again |\n|---|---|---|---|---|\n");
     }
     for (at, failure) in report.failures.iter().enumerate() {
-        let FailureReport { scenario, check, count, what, reproduce, .. } = failure;
-        let (scenario, check, what) = (cell(scenario), cell(check), cell(what));
+        let FailureReport { scenario, check, count, reproduce, .. } = failure;
+        let (scenario, check, what) = (cell(scenario), cell(check), cell(&with_faults(failure)));
         let row = format!("| {scenario} | {check} | {count} | {what} | {} |\n", code(reproduce));
         if text.len() + row.len() > SUMMARY_BYTES {
             let left = counted((report.failures.len() - at) as u64, "more failure");
@@ -59,6 +59,10 @@ pub fn github_summary(report: &CampaignReport) -> String {
         let _ = writeln!(text, "\n{}", cell(remark));
     }
     text
+}
+
+fn with_faults(FailureReport { what, faults, .. }: &FailureReport) -> String {
+    if faults.is_empty() { what.clone() } else { format!("{what} Faults: {faults}.") }
 }
 
 /// Markdown that shows this text as it is, also in a table.

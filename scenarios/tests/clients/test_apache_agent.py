@@ -90,7 +90,7 @@ def test_a_hunt_finds_a_race_only_with_the_agent_and_names_its_line(tmp_path, ra
 
     line = 1 + (PROGRAMS / "Races.java").read_text().split("COUNT.set")[0].count("\n")
     code, report, _ = trial(tmp_path, *hunt, "--", *races, "count")
-    assert code == 10 and f"delays at Races:{line}." in report["failures"][0]["witness"]["why"], report["failures"]
+    assert code == 10 and f"delayed at Races:{line} " in report["failures"][0]["witness"]["faults"], report["failures"]
 
 
 def test_a_hunt_without_the_agent_says_what_it_has_not_searched(tmp_path, races):

@@ -9,6 +9,7 @@ mod corpus;
 mod crash_points;
 mod cures;
 mod defaults;
+mod endings;
 mod ends;
 mod explain;
 mod gates;

@@ -113,7 +113,7 @@ pub(crate) struct VariantFile {
     pub(super) command: (String, String),
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Problem {
     /// See [`Done::check`].
     pub check: String,
@@ -121,6 +121,9 @@ pub struct Problem {
     /// Empty unless the run kept its observations.
     #[serde(default)]
     pub story: String,
+    /// The faults of the run, in words.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub faults: String,
 }
 
 impl From<&Done> for Record {
@@ -136,7 +139,7 @@ impl From<&Done> for Record {
             scenario: done.scenario.clone(),
             seed: format!("{:016x}", done.seed),
             verdict: done.verdict(),
-            problem: (!done.is_good()).then(|| Problem { check: done.check(), why: why(), story: String::new() }),
+            problem: (!done.is_good()).then(|| Problem { check: done.check(), why: why(), ..Problem::default() }),
             reproduce: done.reproduce(),
             took_us: u64::try_from(done.took.as_micros()).unwrap_or(u64::MAX),
             compared: done.compared.clone(),
@@ -155,7 +158,8 @@ impl Record {
         self.has_forced_switch = report.timeline.guests.as_ref().is_some_and(|guests| guests.has_forced_switch)
             || report.timeline.kafka.as_ref().is_some_and(|kafka| kafka.has_forced_switch);
         self.note_forced_switch();
-        if let Some(problem) = &self.problem {
+        if let Some(problem) = &mut self.problem {
+            problem.faults = reports::faults_in_words(report);
             self.kinds =
                 if report.violations.is_empty() { [(problem.check.clone(), false)].into() } else { kinds_of(report) };
             self.examples = examples_of(report);
@@ -220,7 +224,7 @@ impl Record {
     pub(super) fn fail(&mut self, verdict: &str, why: String) {
         verdict.clone_into(&mut self.verdict);
         (self.kinds, self.decisions) = Default::default();
-        self.problem = Some(Problem { check: verdict.to_owned(), why, story: String::new() });
+        self.problem = Some(Problem { check: verdict.to_owned(), why, ..Problem::default() });
     }
 
     pub(super) fn fingerprint(&self) -> Option<u128> {

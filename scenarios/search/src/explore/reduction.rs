@@ -19,6 +19,9 @@ pub struct Reduction {
     pub events: u64,
     pub why: String,
     pub story: String,
+    /// See [`Witness::faults`].
+    #[serde(default)]
+    pub(crate) faults_in_words: String,
     /// What comes before and after the file of its scenario, which a merge moves.
     pub command: (String, String),
     /// See [`Witness::rate`].
@@ -38,6 +41,7 @@ impl Reduction {
             events: witness.events,
             why: witness.why.clone(),
             story: witness.story.clone(),
+            faults_in_words: witness.faults.clone(),
             command: spec.command_around_name(),
             rate: Value::Null,
             fix_test: FixTest::of(spec).filter(|_| witness.fix_test.is_some()),
@@ -49,6 +53,7 @@ impl Reduction {
         witness.seed = u64::from_str_radix(&self.seed, 16).unwrap_or_default();
         witness.fingerprint = self.fingerprint.and_then(|hex| u128::from_str_radix(&hex, 16).ok());
         (witness.events, witness.why, witness.story, witness.rate) = (self.events, self.why, self.story, self.rate);
+        witness.faults = self.faults_in_words;
 
         let (before, after) = self.command;
         let file = dir.join(witness.folder()).join(SCENARIO);

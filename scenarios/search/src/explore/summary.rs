@@ -55,6 +55,8 @@ pub struct Witness {
     pub reproduce: String,
     /// How it came to the failure; can be empty.
     pub story: String,
+    /// Its faults, in words; can be empty.
+    pub faults: String,
     /// The number of faults, in a hunt.
     pub drawn_faults: Option<usize>,
     /// A gate has found that it has only old or accepted failures.
@@ -242,6 +244,7 @@ impl Summary {
             events: record.events,
             why: problem.why.clone(),
             story: problem.story.clone(),
+            faults: problem.faults.clone(),
             drawn_faults: record.drawn_faults,
             rate: Value::Null,
             fix_test: record.fix_test.clone(),
@@ -334,7 +337,7 @@ impl Summary {
     #[must_use]
     pub fn report(&self, folders: &BTreeMap<String, String>, interrupted: bool) -> CampaignReport {
         let failure = |failure: &Failure| {
-            let Witness { scenario, seed, events, why, reproduce, story, .. } = failure.witness.clone();
+            let Witness { scenario, seed, events, why, reproduce, story, faults, .. } = failure.witness.clone();
             FailureReport {
                 scenario,
                 check: failure.check.clone(),
@@ -342,6 +345,7 @@ impl Summary {
                 what: why,
                 test_fix: self.test_fix(failure),
                 story,
+                faults,
                 seed: format!("{seed:016x}"),
                 events,
                 reproduce,
@@ -453,6 +457,9 @@ impl Summary {
                     "reproduce": witness.reproduce,
                 },
             });
+            if !witness.faults.is_empty() {
+                group["witness"]["faults"] = witness.faults.clone().into();
+            }
             if let Some(line) = self.test_fix(failure) {
                 group["test_fix"] = line.into();
             }

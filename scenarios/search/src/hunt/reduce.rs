@@ -8,8 +8,8 @@ use crate::disks;
 use crate::explore::{Done, Ending, Failure, Reduction, Source, in_parallel, seed_of};
 use checker::Verdict;
 use reports::RunReport;
-use reports::text::{counted, list};
-use scenarios_file::{Step, Trigger};
+use reports::text::counted;
+use scenarios_file::Step;
 use scenarios_runner::bench::real_time;
 use scenarios_runner::run::NOT_REPEATABLE;
 use scenarios_spec::folder::HISTORY;
@@ -95,6 +95,7 @@ impl Draws {
             events: report.events,
             why: explanation(report, sentences),
             story: reports::terminal::story_with_account(report),
+            faults_in_words: reports::faults_in_words(report),
             rate,
             ..Reduction::of(failure, &best.spec)
         }
@@ -126,28 +127,11 @@ fn explanation(report: &RunReport, sentences: Vec<String>) -> String {
 }
 
 fn rate_sentence(steps: &[Step], with: Rate, without: Rate, are_seeds: bool) -> String {
-    let faults = steps.iter().map(|step| match &step.trigger {
-        _ if let Some(fault) = step.action.clone().thread_delays_mut()
-            && (1..=4).contains(&fault.sites.len()) =>
-        {
-            format!("delays at {}", list(&fault.sites))
-        }
-        Trigger::On(on) if !on.api.is_any() => format!("{} at {} {} {}", step.action.word(), on.api, on.event, on.nth),
-        Trigger::On(on) if let Some((from, to)) = on.from.as_ref().zip(on.to.as_ref()) => {
-            format!("{} at message {} from {from} to {to}", step.action.word(), on.nth)
-        }
-        Trigger::At(at) => format!("{} at {at}", step.action.word()),
-        _ => step.action.word().to_owned(),
-    });
     let unit = if are_seeds { "seeds" } else { "times" };
-    let (this, it) = if steps.len() == 1 { ("this fault", "it") } else { ("these faults", "them") };
+    let (this, it) = if steps.len() == 1 { ("its one fault", "it") } else { ("its faults", "them") };
     format!(
-        "It fails {} of {} {unit} with {this}, {} of {} without {it}: {}.",
-        with.failed,
-        with.runs,
-        without.failed,
-        without.runs,
-        list(&faults.collect::<Vec<_>>())
+        "It fails {} of {} {unit} with {this}, {} of {} without {it}.",
+        with.failed, with.runs, without.failed, without.runs,
     )
 }
 

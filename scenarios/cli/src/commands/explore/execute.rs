@@ -75,9 +75,9 @@ impl Execution {
                 Ok(Some(_)) if result.is_err() => {}
                 Ok(Some(Err(error))) => result = Err(error),
                 Ok(Some(Ok(record))) => {
-                    if record.problem.is_some() && execution.prints_problems && !common.quiet {
+                    if execution.prints_problems && status.is_long() && is_new_failure(&record, summary) {
                         status.clear();
-                        print_problem(&record, summary);
+                        announce_failure(&record);
                     }
                     summary.add(&record);
                     result = record
@@ -101,15 +101,14 @@ impl Execution {
     }
 }
 
-/// Prints a problem as soon as it is found. The reason is omitted if the summary has an equal failure.
-fn print_problem(record: &Record, summary: &Summary) {
-    let Some(problem) = &record.problem else { return };
-    let word = if record.is_tolerated() { "tolerated" } else { &record.verdict };
-    eprintln!("{}  {} · seed {} · {}", word.to_uppercase(), record.scenario, record.seed, problem.check);
-    if !summary.failures.contains_key(&record.signature(problem)) {
-        eprintln!("    {}", problem.why);
-    }
-    if !record.reproduce.is_empty() {
-        eprintln!("    {}", record.reproduce);
-    }
+fn is_new_failure(record: &Record, summary: &Summary) -> bool {
+    let is_known = |problem| summary.failures.contains_key(&record.signature(problem));
+    record.is_failure() && !record.is_tolerated() && !record.problem.as_ref().is_some_and(is_known)
+}
+
+/// A long campaign can be killed before its summary, so its progress names each kind of failure in one line.
+fn announce_failure(record: &Record) {
+    let check = record.problem.as_ref().map_or("", |problem| &problem.check);
+    let command = if record.reproduce.is_empty() { String::new() } else { format!(": {}", record.reproduce) };
+    eprintln!("found {} · {check}{command}", record.scenario);
 }

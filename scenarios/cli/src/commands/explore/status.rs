@@ -28,6 +28,11 @@ impl Status {
         self.time.is_some_and(|time| self.started.elapsed() >= time)
     }
 
+    /// Whether the campaign has taken so long that its reader should not wait for the summary.
+    pub(super) fn is_long(&self) -> bool {
+        self.progress != Progress::None && self.started.elapsed() >= PLAIN_EVERY
+    }
+
     /// The time since the first call, which follows the signal.
     pub(super) fn since_signal(&mut self) -> Duration {
         self.signal.get_or_insert_with(Instant::now).elapsed()

@@ -9,7 +9,7 @@ fn record(kinds: &[&str]) -> Record {
     Record {
         verdict: if kinds.is_empty() { "pass" } else { "violation" }.to_owned(),
         fingerprint: Some("1".to_owned()),
-        problem: kinds.first().map(|_| Problem { check: "any".to_owned(), why: String::new(), story: String::new() }),
+        problem: kinds.first().map(|_| Problem { check: "any".to_owned(), ..Problem::default() }),
         kinds: kinds.iter().map(|kind| ((*kind).to_owned(), kind.starts_with(KNOWN))).collect(),
         ..Record::default()
     }
