@@ -38,7 +38,7 @@ mod tests {
         rows.lean_sort_by_key(|row| row.to_lowercase());
         let text = format!(
             "# Glossary\n\n<!-- Generated from reports/src/glossary.tsv. -->\n\n`trial explain WORD` prints these, and also knows \
-             checks, marks, faults, reasons for losses and error codes.\n\n| term | meaning | lesson |\n|---|---|--:|\n{}",
+             commands, checks, marks, faults, reasons for losses and error codes.\n\n| term | meaning | lesson |\n|---|---|--:|\n{}",
             rows.concat()
         );
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/GLOSSARY.md");

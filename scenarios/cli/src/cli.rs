@@ -321,7 +321,7 @@ pub struct LearnArgs {
 /// `trial explain`.
 #[derive(Args, Debug, Clone)]
 pub struct ExplainArgs {
-    /// A term, check, mark, fault, reason, setting or error code, or the folder of a run.
+    /// A term, command, check, mark, fault, reason, setting or error code, or the folder of a run.
     #[arg(value_name = "WORD|RUN", required_unless_present = "command", default_value = "", hide_default_value = true)]
     pub what: String,
     /// A partition and an offset: `orders-0@199`. Default: the requirements that the run did not meet, or the record that was lost first.

@@ -118,6 +118,8 @@ pub use supported::{broken_rule, check_supported_for, config_warnings};
 pub use target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
 pub use thread_delays::{NodeDelays, ThreadDelays};
 pub use timers::Timer;
+#[doc(hidden)]
+pub use words::closest as closest_word;
 pub use workload::*;
 
 #[cfg(test)]

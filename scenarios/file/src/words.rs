@@ -1,7 +1,7 @@
 //! Suggestions and lists for error messages.
 
 /// The known word that `word` is probably a misspelling of.
-pub(super) fn closest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn closest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     // A long word is not a typing error, and the comparison takes the product of both lengths.
     if word.len() > 80 {
         return None;

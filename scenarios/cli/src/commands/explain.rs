@@ -4,7 +4,7 @@ use super::recorded::{Recorded, folder_of};
 use super::{NOTHING_SELECTED, USAGE, stored, unproven};
 use crate::cli::{Common, ExplainArgs, Format};
 use broker_types::Mark;
-use checker::{CHECKS, CheckInfo, Evidence, Subject};
+use checker::{CheckInfo, Evidence, Subject};
 use reports::Step;
 use reports::account::{Entry, Kind, Why};
 use reports::text::{moment, wrapped};
@@ -55,9 +55,11 @@ pub(super) fn explain(args: &ExplainArgs, common: &Common) -> ExitCode {
     }
     let Some(info) = CheckInfo::find(&args.what) else {
         eprintln!("trial: `{}` is neither a check, a mark, a term nor the folder of a run", args.what);
-        let near: Vec<&str> = CHECKS.iter().map(|check| check.id).filter(|id| id.contains(&args.what)).collect();
+        let near = super::words::suggestions(&args.what);
         match near.is_empty() {
-            true => eprintln!("       docs/INVARIANTS.md lists all checks; `trial run NAME` prints its folder"),
+            true => eprintln!(
+                "       docs/GLOSSARY.md lists the terms and docs/INVARIANTS.md the checks; `trial run NAME` prints its folder"
+            ),
             false => eprintln!("       did you mean {}?", near.join(", ")),
         }
         return ExitCode::from(NOTHING_SELECTED);

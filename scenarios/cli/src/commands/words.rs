@@ -1,9 +1,16 @@
 //! The words that `trial explain` knows besides checks and marks. Each comes from the table that defines it.
 
-use broker_types::ErrorCode;
+use crate::cli::Cli;
+use broker_types::{ErrorCode, Mark};
 use checker::Reason;
+use clap::CommandFactory;
 use reports::glossary::Term;
 use scenarios_runner::planted_bugs::PLANTED_BUGS;
+
+/// An unknown word gets at most this many suggestions.
+const SUGGESTIONS: usize = 5;
+/// A shorter word is a part of too many others.
+const SHORTEST_PART: usize = 3;
 
 /// A word, its kind and its meaning.
 pub(super) type Meaning = (String, &'static str, String);
@@ -46,7 +53,34 @@ pub(super) fn all() -> Vec<Meaning> {
         .chain([scenarios_runner::cluster::threads::NO_DEADLOCK])
         .for_each(|(name, guarantee)| add(name, "check", guarantee.to_owned()));
     scenarios_apache::known_bugs().for_each(|(name, title)| add(name, "bug of Apache Kafka", title.to_owned()));
+    for command in Cli::command().get_subcommands().filter(|command| !command.is_hide_set()) {
+        let name = command.get_name();
+        let about = command.get_about().map(ToString::to_string).unwrap_or_default().replace('\n', " ");
+        add(name, "command", format!("{}. `trial {name} --help` lists its flags.", about.trim_end_matches('.')));
+    }
     all
+}
+
+/// The known words that an unknown one may stand for: those that contain it or are a part of it, or else the nearest spelling.
+pub(super) fn suggestions(unknown: &str) -> Vec<String> {
+    let mut known: Vec<String> = checker::CHECKS.iter().map(|check| check.id.to_owned()).collect();
+    known.extend(Mark::ALL.iter().map(|mark| mark.name().to_owned()));
+    known.extend(all().into_iter().map(|(word, ..)| word));
+
+    let wanted = plain(unknown);
+    let parts: Vec<String> = unknown.split([' ', '-', '_']).map(plain).collect();
+    let is_related =
+        |word: &&String| wanted.len() >= SHORTEST_PART && plain(word).contains(&wanted) || parts.contains(&plain(word));
+    let mut related: Vec<String> = Vec::new();
+    for word in known.iter().filter(is_related) {
+        if related.len() < SUGGESTIONS && !related.contains(word) {
+            related.push(word.clone());
+        }
+    }
+    if related.is_empty() {
+        related.extend(scenarios_file::closest_word(unknown, known.iter().map(String::as_str)).map(str::to_owned));
+    }
+    related
 }
 
 fn errors() -> impl Iterator<Item = ErrorCode> {
@@ -86,7 +120,33 @@ pub(super) fn meanings(word: &str) -> Vec<Meaning> {
 
 #[cfg(test)]
 mod tests {
-    use super::meanings;
+    use super::{meanings, suggestions};
+    use clap::CommandFactory;
+
+    #[test]
+    fn each_command_and_the_usual_words_of_incidents_have_a_meaning() {
+        let cli = crate::cli::Cli::command();
+        let commands = cli.get_subcommands().filter(|command| !command.is_hide_set()).map(clap::Command::get_name);
+        for command in commands {
+            assert!(
+                meanings(command).iter().any(|(_, kind, meaning)| *kind == "command" && meaning.len() > 40),
+                "{command}"
+            );
+        }
+        for word in ["consumer lag", "zombie leader", "split brain", "split-brain"] {
+            assert_eq!(meanings(word).len(), 1, "{word}");
+        }
+    }
+
+    #[test]
+    fn an_unknown_word_gets_the_nearest_known_ones() {
+        for (unknown, known) in
+            [("rebalance storm", "rebalance"), ("tombstome", "tombstone"), ("watermark", "high-watermark")]
+        {
+            assert!(suggestions(unknown).iter().any(|word| word == known), "{unknown}: {:?}", suggestions(unknown));
+        }
+        assert!(suggestions("qqqq").is_empty() && suggestions("").is_empty());
+    }
 
     #[test]
     fn the_words_of_reports_have_a_meaning() {
