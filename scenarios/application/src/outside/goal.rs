@@ -1,12 +1,9 @@
 //! What an application gets as its input, and what is expected of it.
 
 use super::results::Reference;
-use super::{Feed, Guarantee};
+use super::{Feed, Guarantee, MAX_TIME_LIMIT};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-
-/// The most simulated time with outside clients.
-pub const MAX_TIME_LIMIT: Duration = Duration::from_secs(12 * 3600);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Goal {

@@ -53,7 +53,7 @@ pub(crate) use check::{CHECK_TIME, MAX_CHECK_OUTPUT};
 pub use command::AFTER_FAILURE;
 pub use defaults::{add_defaults, extend_retention};
 pub use finished::{Conversations, Finished};
-pub use goal::{Goal, MAX_TIME_LIMIT};
+pub use goal::Goal;
 use input::filling;
 pub use input::{
     Date, Details, Feed, Guarantee, MAX_RECORDS, generated_records, is_of_kcat, read_json_records, read_records,
@@ -67,6 +67,10 @@ pub(crate) use scenarios_runner::cluster::mailbox::Order;
 use scenarios_runner::run::{Judged, Seen};
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::time::Duration;
+
+/// The most simulated time with outside clients.
+pub const MAX_TIME_LIMIT: Duration = Duration::from_secs(12 * 3600);
 
 /// Where the inputs of the bridge come from.
 pub(crate) enum Source {
