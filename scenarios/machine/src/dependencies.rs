@@ -3,12 +3,13 @@
 //! Stored results describe an application only as long as these versions are current. Shards are published, so a version never identifies
 //! a secret: a file has the hash of [`Machine::published_files`], and the time of its last change covers what that short hash can miss.
 
-use crate::{Machine, Text, origin, variables};
+use crate::{Machine, Text, WITHHELD, origin, variables};
 use serde::{Deserialize, Serialize};
 use sim_guest::{FileStatus, RealFiles};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::fmt;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 /// A job scheduler gives each attempt of a job other values of these variables.
@@ -16,6 +17,8 @@ const OF_SCHEDULERS: &str = "SLURM_* SLURMD_* SBATCH_* SRUN_* HQ_* JOB_COMPLETIO
     RUNNER_* ACTIONS_* HOSTNAME TMPDIR";
 /// The machines of one campaign can have different versions of the operating system's files.
 const OF_SYSTEM: &str = "/bin /sbin /lib /lib32 /lib64 /etc /run /sys /usr/bin /usr/sbin /usr/lib /usr/lib32 /usr/lib64 /usr/libexec /usr/share";
+/// The file in the root of a virtualenv.
+const VIRTUALENV: &str = "pyvenv.cfg";
 /// The version of something that could not be recorded. Nothing has this version now.
 const UNKNOWN: &str = "unknown";
 
@@ -52,16 +55,6 @@ impl fmt::Display for Dependency {
     }
 }
 
-impl Dependency {
-    /// Whether all machines of one campaign must have the same version.
-    fn is_shared(&self) -> bool {
-        let Dependency::Contents(path) = self else { return *self == Dependency::Input };
-        // Python's cache contains the time of the installation. The source is a dependency of its own.
-        let is_cache = path.path().extension().is_some_and(|extension| extension == "pyc");
-        !is_cache && !OF_SYSTEM.split(' ').any(|root| path.path().starts_with(root))
-    }
-}
-
 /// A dependency has several versions if it has changed between two runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -89,10 +82,12 @@ impl Dependencies {
         dependencies
     }
 
-    /// Adds the files that these words of a command line name.
-    pub fn add_named_files(&mut self, words: impl Iterator<Item = OsString>, working_folder: &Path) {
+    /// Adds the first file that a command line names, which is its program or its script. A later file can be the program's output.
+    pub fn add_program(&mut self, words: impl Iterator<Item = OsString>, working_folder: &Path) {
         let machine = Machine::default();
-        for file in words.map(|word| working_folder.join(word)).filter(|path| path.is_file()) {
+        // An interpreter can be given with its path.
+        let is_own = |path: &std::path::PathBuf| path.is_file() && !origin::is_installed(path);
+        if let Some(file) = words.map(|word| working_folder.join(word)).find(is_own) {
             drop(file.canonicalize().and_then(|file| machine.content(&file)));
         }
         self.add_files(&machine, working_folder);
@@ -104,7 +99,7 @@ impl Dependencies {
 
     pub fn add_variables(&mut self, environment: &[(OsString, OsString)]) {
         for (name, value) in environment.iter().filter(|(name, _)| !is_of_scheduler(name)) {
-            let version = format!("{} {}", variables::published_hash(name, value), value.len());
+            let version = format!("{} {}", variables::hash_without_passwords(name, value), value.len());
             self.add(Dependency::Variable(Text::of(name)), version);
         }
     }
@@ -137,7 +132,10 @@ impl Dependencies {
             let (Ok(hash), Some(Ok(status))) = (hash, files.status(path.path())) else { continue };
             add(Dependency::Contents, path, format!("{} {}", hash.as_deref().unwrap_or(UNKNOWN), status.size));
             if !origin::is_installed(path.path()) {
-                add(Dependency::Modified, path, status.modified.to_string());
+                // Reproducible builds fix the time of modification. Without a hash, only the time of the inode then shows a change.
+                let inode = if hash.as_deref() == Some(WITHHELD) { path.path().metadata().ok() } else { None };
+                let changed = inode.map(|inode| format!(" {}.{}", inode.ctime(), inode.ctime_nsec()));
+                add(Dependency::Modified, path, format!("{}{}", status.modified, changed.unwrap_or_default()));
             }
         }
     }
@@ -168,10 +166,30 @@ impl Dependencies {
         changed.next().map(|(dependency, _)| dependency.clone())
     }
 
+    /// Whether all machines of one campaign must have the same version of a dependency.
+    fn is_shared(&self, dependency: &Dependency) -> bool {
+        let Dependency::Contents(path) = dependency else { return *dependency == Dependency::Input };
+        let path = path.path();
+        !self.is_written_by_python_installer(path) && !OF_SYSTEM.split(' ').any(|root| path.starts_with(root))
+    }
+
+    /// Such a file contains the time or the place of its installation. The sources are dependencies of their own.
+    fn is_written_by_python_installer(&self, path: &Path) -> bool {
+        let has_extension = |path: &Path, wanted: &str| path.extension().is_some_and(|extension| extension == wanted);
+        let folder = path.parent().unwrap_or(path);
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+
+        let settings = Dependency::Contents(Text::of(folder.with_file_name(VIRTUALENV)));
+        let is_script = folder.ends_with("bin") && self.0.iter().any(|(dependency, _)| *dependency == settings);
+        let is_of_package =
+            has_extension(path, "pth") || has_extension(folder, "dist-info") || name.starts_with("__editable__");
+        has_extension(path, "pyc") || name == VIRTUALENV || is_script || is_of_package
+    }
+
     /// The first dependency that shows that these runs did not all test the same application.
     pub fn first_conflict(&self) -> Option<&Dependency> {
         let mut versions = BTreeMap::new();
-        let mut shared = self.0.iter().filter(|(dependency, _)| dependency.is_shared());
+        let mut shared = self.0.iter().filter(|(dependency, _)| self.is_shared(dependency));
         shared
             .find(|(dependency, version)| versions.insert(dependency, version).is_some())
             .map(|(dependency, _)| dependency)
@@ -222,6 +240,44 @@ mod tests {
             given.add_variables(&[(name.into(), "1".into())]);
             assert_eq!(Dependencies::default().first_change(&given, Path::new("/")).is_some(), is_stale);
         }
+    }
+
+    #[test]
+    fn a_secret_does_not_hide_a_change_beside_it() {
+        let with_url = |url: &str| {
+            let mut given = Dependencies::default();
+            given.add_variables(&[("DB_URL".into(), url.into())]);
+            given
+        };
+        assert_ne!(with_url("pg://u:sekrit@good/x"), with_url("pg://u:sekrit@bad1/x"));
+        assert_eq!(with_url("pg://u:sekrit@good/x"), with_url("pg://u:others@good/x"), "no hash covers the password");
+
+        // The file keeps its size and its time of modification. The clock of inodes is coarse, so the write repeats until it has advanced.
+        let folder = checkout("");
+        let file = folder.path().join("app");
+        let write = |text: &str| {
+            std::fs::write(&file, text).unwrap();
+            std::fs::File::open(&file).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+            file.metadata().map(|inode| (inode.ctime(), inode.ctime_nsec())).unwrap()
+        };
+        let first = write("password=MADEUP12\nmode=keep");
+        let stored = of_run(folder.path());
+        while write("password=MADEUP12\nmode=lose") == first {}
+        assert_eq!(stored.first_change(&Dependencies::default(), folder.path()).unwrap().to_string(), "app");
+    }
+
+    #[test]
+    fn each_checkout_can_have_its_own_virtualenv_with_the_same_libraries() {
+        let conflict = |file: &str| {
+            let mut all = Dependencies::default();
+            all.add(Dependency::Contents(Text::of(".venv/pyvenv.cfg")), "a".to_owned());
+            for version in ["a", "b"] {
+                all.add(Dependency::Contents(Text::of(file)), version.to_owned());
+            }
+            all.first_conflict().is_some()
+        };
+        let files = [".venv/pyvenv.cfg", ".venv/bin/gunicorn", ".venv/lib/site-packages/kafka.py", "bin/app"];
+        assert_eq!(files.map(conflict), [false, false, true, true]);
     }
 
     #[test]

@@ -31,6 +31,20 @@ pub fn published_hash(name: &OsStr, value: &OsStr) -> String {
     if is_secret { WITHHELD.to_owned() } else { hash(value) }
 }
 
+/// Like [`published_hash`], but the other parts of a value with a password still count, such as the host in a URL.
+pub(crate) fn hash_without_passwords(name: &OsStr, value: &OsStr) -> String {
+    let text = value.to_string_lossy();
+    let passwords = secrets::passwords_in(&text);
+    if passwords.is_empty() {
+        return published_hash(name, value);
+    }
+
+    let rest = passwords.iter().fold(text.to_string(), |rest, password| rest.replace(password.text, ""));
+    let is_secret_by_name = secrets::is_secret(&name.to_string_lossy(), "any text");
+    let has_more = secrets::has_private_key(&rest) || secrets::known().are_in(rest.as_bytes());
+    if is_secret_by_name || has_more { WITHHELD.to_owned() } else { hash(rest.as_ref()) }
+}
+
 /// Any value can be a password, so its hash is too short to identify it.
 fn hash(value: &OsStr) -> String {
     format!("{:04x}", xxhash_rust::xxh3::xxh3_64(value.as_encoded_bytes()) & 0xffff)

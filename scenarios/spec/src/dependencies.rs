@@ -25,10 +25,10 @@ impl ClientSpec {
             dependencies.add_variables(&application.environment);
         }
         if let ClientSpec::RealTime(service) = self {
-            // Nothing records what a program reads in real time, so only the files on its command line are known.
-            let of_check = service.check.iter().flat_map(|line| line.split_whitespace()).map(OsString::from);
-            let words = service.command.iter().flat_map(|command| command.words.clone()).chain(of_check);
-            dependencies.add_named_files(words, &folder);
+            // Nothing records what a program reads in real time, so only the program itself is known.
+            dependencies.add_program(service.command.iter().flat_map(|command| command.words.clone()), &folder);
+            let of_check = service.check.iter().flat_map(|line| line.split_whitespace());
+            dependencies.add_program(of_check.map(OsString::from), &folder);
         }
         dependencies
     }
