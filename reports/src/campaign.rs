@@ -1,10 +1,12 @@
 //! The results of many runs, for people and for CI.
 
 pub(crate) mod accounts;
+mod faults;
 mod github;
 mod junit;
 mod text;
 
+pub use faults::faults_in_words;
 pub use github::{github_annotations, github_summary};
 pub use junit::junit;
 pub(crate) use text::ending;

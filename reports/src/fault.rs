@@ -1,13 +1,11 @@
 //! What a fault does, in words.
 
-use crate::text::{list, long_time, seconds};
-use crate::{FaultLine, RunReport, Timeline};
+use crate::text::{list, long_time};
+use crate::{FaultLine, Timeline};
 use std::time::Duration;
 
 /// Delays of threads at more sites are only counted.
 const NAMED_SITES: usize = 4;
-/// A summary names at most this many faults of a run.
-const NAMED_FAULTS: usize = 3;
 
 /// The faults of a run. Those that hit several nodes at the same time become one: a power loss of the whole cluster, for example.
 #[must_use]
@@ -28,30 +26,6 @@ pub(crate) fn merged(faults: &[FaultLine]) -> Vec<FaultLine> {
         }
     }
     merged
-}
-
-/// The faults of a run with their times, for the summary of a campaign. Of many faults, it names the last ones before the first violation.
-#[doc(hidden)]
-#[must_use]
-pub fn faults_in_words(report: &RunReport) -> String {
-    let mut faults = merged(&report.timeline.faults);
-    let all = faults.len();
-    let describe = |faults: &[FaultLine]| {
-        let timed = |fault: &FaultLine| format!("{} ({})", phrase(fault, &report.timeline), seconds(fault.from));
-        faults.iter().map(timed).collect::<Vec<_>>().join("; ")
-    };
-    if all <= NAMED_FAULTS {
-        return describe(&faults);
-    }
-
-    let violated_at = crate::cause::first(report).and_then(|violation| violation.at_ns).map(Duration::from_nanos);
-    faults.retain(|fault| violated_at.is_none_or(|at| fault.from <= at));
-    let last = describe(&faults[faults.len().saturating_sub(NAMED_FAULTS)..]);
-    match violated_at {
-        Some(_) if faults.is_empty() => format!("{all} in all, each after the violation"),
-        Some(_) => format!("{all} in all. The last before the violation: {last}"),
-        None => format!("{all} in all. The last: {last}"),
-    }
 }
 
 /// Whether this step is ordinary work of operators or clients, so that nothing has to recover from it.

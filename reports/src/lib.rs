@@ -58,7 +58,6 @@ pub use cause::{
     failure, first_check, first_group, first_record, group_of, known_limit, life_in, life_of,
 };
 pub use checked::{Checked, check_json};
-pub use fault::faults_in_words;
 pub use html::page;
 pub use json::run_json;
 pub use life::{Step, life};

@@ -19,5 +19,5 @@ pub use facts::{Facts, SubjectKind, Symptom};
 pub use levels::Level;
 pub use model::{Conventions, Model, judge, judge_with};
 pub use readers::Outcome;
-pub use requirements::{Requirement, RequirementKind, Requirements, Status, exit};
-pub use verdict::{AllowedFinding, CheckOutcome, CheckResult, Proof, Subject, Verdict, Violation, verdict};
+pub use requirements::{Requirement, RequirementKind, Requirements, Status, exit, verdict};
+pub use verdict::{AllowedFinding, CheckOutcome, CheckResult, Proof, Subject, Verdict, Violation};

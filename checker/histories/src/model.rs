@@ -5,7 +5,8 @@ use crate::linearizability::{kv, objects, register};
 use crate::list_append;
 use crate::readers::edn::Reader;
 use crate::readers::{Operation, Operations, independent};
-use crate::verdict::{CheckResult, verdict};
+use crate::requirements::verdict;
+use crate::verdict::CheckResult;
 
 /// The object that a history's operations are about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

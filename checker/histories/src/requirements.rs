@@ -242,6 +242,14 @@ impl Requirements {
     }
 }
 
+/// Returns the verdict that follows from the checks, and the reasons if it is not a pass.
+#[must_use]
+pub fn verdict(results: &[CheckResult]) -> (Verdict, Vec<String>) {
+    let mut requirements = Requirements::default();
+    requirements.add_checks(results);
+    (requirements.verdict(), requirements.reasons())
+}
+
 /// Several requirements can have the same reason.
 fn distinct<'a>(reasons: impl Iterator<Item = &'a str>) -> Vec<String> {
     let mut kept: Vec<String> = Vec::new();

@@ -1,4 +1,4 @@
-//! The results of checks, and the verdict that follows from them.
+//! The results of checks, and the possible verdicts.
 
 use crate::facts::Facts;
 use serde::{Deserialize, Serialize};
@@ -202,12 +202,4 @@ impl CheckResult {
     pub fn allowed_in_all(&self) -> u64 {
         self.allowed.values().sum()
     }
-}
-
-/// Returns the verdict that follows from the checks, and the reasons if it is not a pass.
-#[must_use]
-pub fn verdict(results: &[CheckResult]) -> (Verdict, Vec<String>) {
-    let mut requirements = crate::Requirements::default();
-    requirements.add_checks(results);
-    (requirements.verdict(), requirements.reasons())
 }

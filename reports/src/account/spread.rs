@@ -13,11 +13,7 @@ pub struct Totals(Vec<(Kind, u64, String)>);
 impl From<&Account> for Totals {
     fn from(account: &Account) -> Self {
         let text = |kind| account.worst(kind).map(super::Entry::text).unwrap_or_default();
-        // A run without records has not shown that none is lost.
-        let is_counted = |(kind, total): &(Kind, u64)| {
-            *total > 0 || !matches!(kind, Kind::Lost | Kind::WrittenTwice) || account.doubt(*kind).is_none()
-        };
-        Totals(account.totals().into_iter().filter(is_counted).map(|(kind, total)| (kind, total, text(kind))).collect())
+        Totals(account.totals().into_iter().map(|(kind, total)| (kind, total, text(kind))).collect())
     }
 }
 
@@ -132,7 +128,8 @@ impl Accounts {
             ]
         });
         let heads = ["", "runs", "median", "worst", "worst seed"].map(str::to_owned).to_vec();
-        Some(heads).filter(|_| !self.kinds.is_empty()).into_iter().chain(rows).collect()
+        let rows: Vec<_> = rows.collect();
+        if rows.is_empty() { rows } else { [vec![heads], rows].concat() }
     }
 
     #[must_use]

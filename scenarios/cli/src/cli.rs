@@ -673,6 +673,7 @@ pub(crate) struct BrokerArgs {
 
 /// `trial scenario`.
 #[derive(Subcommand, Debug, Clone)]
+#[allow(clippy::large_enum_variant, reason = "a process has one command, and its released fields cannot be boxed")]
 pub enum ScenarioCommand {
     /// Lists all scenarios of the catalog.
     #[command(skip)]

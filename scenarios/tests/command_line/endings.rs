@@ -38,7 +38,7 @@ fn a_pass_and_an_inconclusive_campaign_end_with_their_verdicts() {
     assert_eq!(lines[..2], ["INCONCLUSIVE  1 of 2 runs: 1 pass", "  Shard 1 of 2 is missing."]);
 
     let (lines, all) = ending(&user, "verify --time 0.001ms", 11);
-    assert!(lines[0].starts_with("INCONCLUSIVE · ") && lines[1].contains("Too few runs"), "{all}");
+    assert!(lines[0].starts_with("INCONCLUSIVE · ") && lines.concat().contains("Too few runs"), "{all}");
     assert!(lines.iter().all(|line| !line.contains("needed)")), "{all}");
 }
 

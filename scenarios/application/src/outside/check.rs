@@ -150,10 +150,10 @@ pub(super) fn judge(activity: &Activity, doubt: Option<&str>, out: &mut Judged) 
             out.lines.insert(0, format!("{CHECK_PASSED}{}.", last(SHOWN_AFTER_PASS).trim_end_matches('.')));
         }
         (Some(Exit::NotStarted(why)), _) => {
-            out.requirements.add(unchecked(format!("the check could not start: {why}")))
+            out.requirements.add(unchecked(format!("the check could not start: {why}")));
         }
         (Some(exit), _) if exit.is_refusal_of_shell() => {
-            out.requirements.add(unchecked(format!("the check could not start{}", last(1))))
+            out.requirements.add(unchecked(format!("the check could not start{}", last(1))));
         }
         (Some(exit), Some(why)) => {
             out.requirements.add(unchecked(format!(

@@ -84,6 +84,7 @@ pub(super) fn prepare(
 }
 
 /// A time at most a year from now. The present time would give each shard of a hunt a different scenario.
+#[allow(clippy::disallowed_methods, reason = "these clients run in real time")]
 fn end_of_year_ms() -> i64 {
     const YEAR_MS: u128 = 365 * 86_400_000;
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();

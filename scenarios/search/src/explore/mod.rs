@@ -19,7 +19,6 @@ pub mod gate;
 mod plan;
 mod record;
 mod reduction;
-mod requirements;
 mod running;
 pub mod shard;
 mod summary;

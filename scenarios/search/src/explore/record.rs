@@ -6,7 +6,7 @@ use crate::rerun::{Compared, OtherRun};
 use broker_types::lean::LeanMap;
 use checker::{Requirement, RequirementKind, Requirements, Verdict};
 use reports::RunReport;
-use reports::account::Totals;
+use reports::account::{Kind, Totals};
 use reports::kinds::{Decision, examples_of, kinds_of};
 use scenarios_machine::Dependencies;
 use scenarios_runner::run::NOT_REPEATABLE;
@@ -159,7 +159,7 @@ impl Record {
             || report.timeline.kafka.as_ref().is_some_and(|kafka| kafka.has_forced_switch);
         self.note_forced_switch();
         if let Some(problem) = &mut self.problem {
-            problem.faults = reports::faults_in_words(report);
+            problem.faults = reports::campaign::faults_in_words(report);
             self.kinds =
                 if report.violations.is_empty() { [(problem.check.clone(), false)].into() } else { kinds_of(report) };
             self.examples = examples_of(report);
@@ -179,7 +179,12 @@ impl Record {
         );
         self.branches.extend(report.timeline.kafka.iter().flat_map(|kafka| &kafka.branches));
         self.is_cut_short = report.is_cut_short();
-        self.account = Totals::from(&*report.account());
+        let mut account = report.account().into_owned();
+        if report.timeline.clients.sends.total() == 0 {
+            // A run without records has not shown that none is lost.
+            [Kind::Lost, Kind::WrittenTwice].into_iter().for_each(|kind| account.mark_unmeasured(kind));
+        }
+        self.account = Totals::from(&account);
         if let Some(problem) = self.problem.as_mut().filter(|_| !report.timeline.observed.is_empty()) {
             problem.story = reports::terminal::story_with_account(report);
         }

@@ -1,5 +1,7 @@
 //! The results of many runs, added up.
 
+mod requirements;
+
 use super::record::Problem;
 use super::{Done, Identity, Plan, Record};
 use crate::rerun::Compared;
@@ -142,7 +144,7 @@ pub struct Summary {
     /// Those of all runs.
     pub assumptions: BTreeSet<reports::Assumption>,
     #[doc(hidden)]
-    pub counts: super::requirements::Counts,
+    pub counts: requirements::Counts,
 }
 
 impl Summary {
@@ -282,7 +284,7 @@ impl Summary {
     }
 
     /// The assertions of the application that have to hold at least once, and have not.
-    pub(super) fn never_held(&self) -> impl Iterator<Item = &str> {
+    fn never_held(&self) -> impl Iterator<Item = &str> {
         self.marks
             .iter()
             .filter_map(|(name, count)| name.strip_prefix(reports::guests::ASSERTION).filter(|_| *count == 0))
@@ -292,11 +294,11 @@ impl Summary {
         self.met_work.iter().filter(|(_, has_met)| !**has_met).map(|(kind, _)| kind.clone()).collect()
     }
 
-    pub(super) fn inconclusive_runs(&self) -> u64 {
+    fn inconclusive_runs(&self) -> u64 {
         self.inconclusive.values().map(|group| group.count).sum()
     }
 
-    pub(super) fn inconclusive_share(&self) -> f64 {
+    fn inconclusive_share(&self) -> f64 {
         self.inconclusive_runs() as f64 / self.drawn.max(1) as f64
     }
 

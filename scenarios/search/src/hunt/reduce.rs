@@ -95,7 +95,7 @@ impl Draws {
             events: report.events,
             why: explanation(report, sentences),
             story: reports::terminal::story_with_account(report),
-            faults_in_words: reports::faults_in_words(report),
+            faults_in_words: reports::campaign::faults_in_words(report),
             rate,
             ..Reduction::of(failure, &best.spec)
         }

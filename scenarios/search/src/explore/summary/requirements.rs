@@ -1,6 +1,7 @@
 //! What the runs of a campaign have established together. The exit code of the campaign follows from this list.
 
-use super::{Identity, Record, Summary};
+use super::Summary;
+use crate::explore::{Identity, Record};
 use broker_types::lean::{LeanMap, LeanSet};
 use checker::RequirementKind::{Application, Coverage, Determinism, Fault, Guarantee, Limit, Runs, Scenario};
 use checker::{Requirement, RequirementKind, Requirements, Status, Verdict};
