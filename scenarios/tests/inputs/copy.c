@@ -1,6 +1,6 @@
 // Copies the batches of in-0 to out-0 on the only broker, and exits. With an argument, it ignores errors of its writes;
 // with `skips-invalid`, only INVALID_RECORD.
-// The variable PARTITION chooses another partition of both topics.
+// The variable PARTITION chooses another partition of both topics. With DISCARD, it reads the batches and writes none.
 #include <arpa/inet.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -59,6 +59,10 @@ int main(int count, char **words) {
         if (offset == get(fetched + 30, 8)) return 0;
         unsigned char *batch = fetched + 62;
         int64_t size = 12 + get(batch + 8, 4), records = get(batch + 57, 4);
+        if (getenv("DISCARD")) {
+            offset += records;
+            continue;
+        }
         begin(0, 3), put(-1, 2), put(-1, 2), put(5000, 4), partition_of("out"), put(size, 4), put(0, 8);
         memcpy(at, batch + 8, size - 8), at += size - 8;
         call(produced);

@@ -8,9 +8,9 @@ use serde_json::Value;
 
 const TOPICS: &str = "--topic in:2 --topic out:2";
 const COPIES: &str = "--copies in:out --expect at-least-once";
-const COPIES_ALL: &str = "PARTITION=0 ./copy\nPARTITION=1 ./copy\n";
-/// It has the size of the correct script, so that only the contents differ.
-const DROPS_HALF: &str = "PARTITION=0 ./copy\nPARTITION=0 ./copy\n";
+/// Both scripts read the whole input. They have the same size, so that only their contents differ.
+const COPIES_ALL: &str = "PARTITION=0 ./copy\nPARTITION=1 COPYING=1 ./copy\n";
+const DROPS_HALF: &str = "PARTITION=0 ./copy\nPARTITION=1 DISCARD=1 ./copy\n";
 const NOT_JUDGED: &str = "The result of the application was not judged; add --check.";
 
 fn explore(flags: &str) -> String {
@@ -133,21 +133,19 @@ fn the_recipe_for_slurm_judges_only_the_campaign_of_its_call() {
 #[test]
 fn every_format_says_that_nothing_has_judged_the_result_and_none_counts_lost_records() {
     let Some(user) = user("", DROPS_HALF) else { return };
-    let flags = format!("{TOPICS} --feed in --records 20 -- sh -c");
-    let reads_all = |format: &str, command: &str| {
-        let mut trial = user.command(&format!("--format {format} {command} {flags}"));
-        trial.arg(COPIES_ALL);
+    let printed = |format: &str, command: &str| {
+        let trial = user.command(&format!("--format {format} {command} {TOPICS} --feed in --records 20 -- sh app.sh"));
         crate::user::printed(trial, 0)[0].clone()
     };
     for command in ["run one.toml --seed 1", "explore one.toml --runs 1", "hunt one.toml --simulated --runs 1"] {
         for format in ["text", "junit", "github"] {
-            let text = reads_all(format, command);
+            let text = printed(format, command);
             assert!(text.contains(NOT_JUDGED) && !text.contains("records lost"), "{command}: {text}");
         }
-        let verdict: Value = reads_all("json", command).parse().unwrap();
+        let verdict: Value = printed("json", command).parse().unwrap();
         assert_eq!((&verdict["verdict"], statuses(&verdict, "result")), (&"pass".into(), vec!["not-checked"]));
     }
-    assert!(reads_all("text", "--quiet run one.toml --seed 1").contains("result not checked"));
+    assert!(printed("text", "--quiet run one.toml --seed 1").contains("result not checked"));
     for page in ["hunt.html", "campaign-0000000000000000.html", "one-0000000000000001/report.html"] {
         assert!(user.read(&format!("target/trial/{page}")).contains(NOT_JUDGED), "{page}");
     }
