@@ -83,7 +83,7 @@ impl Image {
         }
     }
 
-    /// Its settings that differ from Kafka's defaults. Apache's image drops them all if a variable or a file has any setting.
+    /// The image's settings that differ from Kafka's defaults. Apache's image has none once the user gives any setting.
     pub(super) fn defaults(&self, has_own_settings: bool) -> Properties {
         let is_sample = self.maker == Maker::Bitnami || self.maker == Maker::Apache && !has_own_settings;
         let is_local = self.maker == Maker::ConfluentLocal;

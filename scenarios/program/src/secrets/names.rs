@@ -3,9 +3,9 @@
 /// A word counts if it ends with one of these, because names such as `APIKEY` have no separator.
 const SECRETS: [&str; 10] =
     ["password", "passwd", "passphrase", "passcode", "pass", "pwd", "secret", "token", "authorization", "userinfo"];
-/// These count too in the name of a variable. In a text, they are mostly the key of a record or an option.
+/// Words that mark a secret only in a variable's name. In a text, they mostly mean the key of a record or an option.
 const OF_VARIABLES: [&str; 4] = ["key", "keytab", "keystore", "credential"];
-/// These can follow in the same word of a variable, as in `SECRETS` or `PASSWORDHASH`.
+/// Suffixes of a secret word in a variable's name, as in `SECRETS` or `PASSWORDHASH`.
 const ENDINGS: [&str; 7] = ["", "s", "id", "hash", "value", "data", "string"];
 /// In a text, a key is a secret only after one of these words.
 const KINDS_OF_KEYS: [&str; 7] = ["api", "access", "account", "secret", "private", "signing", "encryption"];

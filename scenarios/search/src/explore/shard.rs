@@ -145,7 +145,7 @@ pub fn refusal_of(shard: &Path) -> PathBuf {
 
 pub struct Reader {
     pub header: Header,
-    /// Those of the lines that [`Reader::runs`] has passed.
+    /// The dependencies in the lines that [`Reader::runs`] has read.
     pub dependencies: Dependencies,
     /// The last one in those lines.
     pub ci_build_id: Option<String>,
@@ -231,7 +231,7 @@ pub struct Call<'a> {
 pub struct Writer {
     file: File,
     checksum: u64,
-    /// Those that the file lists. Empty without an application.
+    /// The dependencies that the file lists. Empty without an application.
     dependencies: Dependencies,
     /// What has changed since the earlier runs of the file, if those were discarded for that reason.
     pub changed: Option<Dependency>,

@@ -57,7 +57,7 @@ pub struct Witness {
     pub reproduce: String,
     /// How it came to the failure; can be empty.
     pub story: String,
-    /// Its faults, in words; can be empty.
+    /// The run's faults, in words; can be empty.
     pub faults: String,
     /// The number of faults, in a hunt.
     pub drawn_faults: Option<usize>,

@@ -11,7 +11,7 @@ use reports::text::{counted, number};
 
 /// A campaign is inconclusive if this many percent of the swarm's runs are.
 const INCONCLUSIVE_PERCENT: u64 = 5;
-/// The same if more than this many percent have used up their budget. Otherwise a node that spins could hide among them.
+/// A campaign is inconclusive if more than this many percent of runs use up their budget, which a node that spins does.
 const OVER_BUDGET_PERCENT: u64 = 1;
 
 /// One requirement in all runs.
@@ -24,7 +24,7 @@ struct Count {
     missing_runs: u64,
     /// The least reason of those runs, so that their order does not matter.
     missing: Option<String>,
-    /// The same for the runs in which a pass did not need it.
+    /// The least reason of the runs that left the requirement unchecked and could pass without it.
     skipped: Option<String>,
 }
 
