@@ -250,6 +250,13 @@ impl WhiteBox {
         }
     }
 
+    fn check_answer(&mut self, call: Call, answer: &Answer) {
+        if !self.check_deleted_answer(call, answer) {
+            let coordinators = &self.coordinators.descriptions;
+            self.queries.check(&self.ctx, &mut self.findings, &self.partitions, coordinators, call, answer);
+        }
+    }
+
     /// Checks what a client received.
     pub fn received(&mut self, call: Call, received: &Received) {
         let shows_state = matches!(received, Received::Records(_) | Received::Answer(_) | Received::Offset { .. });
@@ -276,11 +283,9 @@ impl WhiteBox {
                 }
                 let &FetchedPartition { partition, log_start, high_watermark, .. } = fetched;
                 let answer = Answer::Bounds { partition, log_start, high_watermark };
-                self.queries.check(ctx, out, &self.partitions, &self.coordinators.descriptions, call, &answer);
+                self.check_answer(call, &answer);
             }
-            Received::Answer(answer) => {
-                self.queries.check(ctx, out, &self.partitions, &self.coordinators.descriptions, call, answer);
-            }
+            Received::Answer(answer) => self.check_answer(call, answer),
             Received::PendingOffset { group, .. } | Received::StableOffset { group, .. } => {
                 let Some(home) = home(group.as_str()) else { return };
                 self.pending_offsets.answered(ctx, out, call, &home.lineage, received);

@@ -223,6 +223,7 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
             Event::Keeps(offset) => changes::rewrite(&mut judge, at, *offset),
             Down(node) => judge.node_down(NodeId(*node), at),
             Safe(node, end) => judge.metadata_is_safe(NodeId(*node), Offset(*end)),
+            Event::DeletedLogEnds(end) => judge.deleted_log_reached(NodeId(2), data(), Offset(*end)),
             Lost(node, kind) => judge.node_lost(NodeId(*node), at, *kind),
             Event::Wiped(node, only) => judge.replicas_lost(NodeId(*node), at, LossKind::DiskWipe, &|id| id == *only),
             Commits(producer) => judge.end_requested(ProducerId(*producer), ProducerEpoch(0), true),

@@ -1,8 +1,13 @@
 //! What brokers may confirm about a deleted topic, if only the ends of its logs are known.
 
 use super::WhiteBox;
+use crate::evidence::answer::Answer;
+use crate::evidence::calls::Call;
+use crate::evidence::context::seconds;
 use crate::evidence::history::SimTime;
 use crate::findings::{Checked, ensure};
+use crate::registry::LOG_ANSWERS;
+use crate::verdict::about;
 use broker_types::{NodeId, Offset, TopicIdPartition};
 
 impl WhiteBox {
@@ -19,6 +24,36 @@ impl WhiteBox {
         let before = replica.and_then(|replica| replica.paths_since(SimTime(0)).map(|(path, _)| path.end()).max());
         let after = self.past.deleted_ends.get(&partition).and_then(|ends| ends.get(&node)).copied();
         before.max(after).unwrap_or_default()
+    }
+
+    /// Checks an answer from a deleted topic's log, whose high watermark is no longer followed. Returns `false` if the
+    /// answer is about anything else.
+    pub(in crate::white_box) fn check_deleted_answer(&mut self, call: Call, answer: &Answer) -> bool {
+        let (partition, returned) = match answer {
+            Answer::Bounds { partition, high_watermark, .. } => (*partition, Some(*high_watermark)),
+            Answer::Log(answer) => (answer.partition, answer.result.ok().flatten().map(|found| found.offset)),
+            Answer::OutOfRange { partition, .. } | Answer::Producers { partition, .. } => (*partition, None),
+            _ => return false,
+        };
+        if !self.past.deleted_ends.contains_key(&partition) {
+            return false;
+        }
+        let Some(returned) = returned else { return true };
+
+        self.findings.opportunity(LOG_ANSWERS, 1);
+        let reached = self.highest_end(call.broker, partition);
+        if returned > reached {
+            let ctx = &self.ctx;
+            self.findings.find(LOG_ANSWERS, ctx, None, Some(call.ended), || {
+                let (name, node) = (ctx.partition_name(partition), ctx.node_name(call.broker));
+                let lines = vec![
+                    format!("{name}: {node} returned offset {returned} at {}", seconds(call.ended)),
+                    format!("its log of this deleted topic never ended after offset {reached}"),
+                ];
+                about(ctx, partition, None, lines)
+            });
+        }
+        true
     }
 
     pub(super) fn check_deleted_position(&self, node: NodeId, partition: TopicIdPartition, end: Offset) -> Checked {

@@ -30,6 +30,8 @@ pub(super) enum Event {
     Wiped(i32, TopicIdPartition),
     /// The disk of a voter has the metadata log up to this offset, exclusive.
     Safe(i32, i64),
+    /// The topic is deleted, and the files of broker 2 show that its log of partition 0 ends here.
+    DeletedLogEnds(i64),
     /// A client fetched from broker 2: how many milliseconds that took, and how many bytes it returned.
     Fetched(u64, u64),
     /// This many seconds pass.

@@ -31,6 +31,10 @@ fn is_accepted(high_watermark: i64, answer: Answer) -> bool {
 }
 
 fn verdict(high_watermark: i64, answer: Answer) -> Option<bool> {
+    verdict_after(high_watermark, None, answer)
+}
+
+fn verdict_after(high_watermark: i64, last: Option<Event>, answer: Answer) -> Option<bool> {
     let mut story = Vec::from(
         [
             changed(Some(2), 2, 2, &[1, 2]),
@@ -47,8 +51,9 @@ fn verdict(high_watermark: i64, answer: Answer) -> Option<bool> {
         Says(2, 0, open),
         member("a", 4, [&[0], &[], &[0]]),
         group("billing", 4, GroupState::Stable),
-        gets(answer),
     ]);
+    story.extend(last);
+    story.push(gets(answer));
     let mut results = promises::judge(&story);
     results.retain(|result| ["log-answers", "described-state"].contains(&result.id.as_str()));
     (results.iter().map(|result| result.opportunities).sum::<u64>() == 1).then(|| fired(&results).is_empty())
@@ -78,6 +83,17 @@ fn offsets_follow_from_the_log() {
             [2, 3].map(|end| Answer::Bounds { partition: data(), log_start: Offset(0), high_watermark: Offset(end) }),
         ],
     );
+}
+
+#[test]
+fn the_answers_of_a_deleted_topic_stay_within_its_files() {
+    let bounds = |end| Answer::Bounds { partition: data(), log_start: Offset(0), high_watermark: Offset(end) };
+    let latest = |end| finds(Latest, at(end, 2, None));
+    for [right, wrong] in [[4, 5].map(bounds), [4, 5].map(latest)] {
+        assert_eq!(verdict(2, right.clone()), Some(false), "the topic still exists");
+        assert_eq!(verdict_after(2, Some(Event::DeletedLogEnds(4)), right), Some(true));
+        assert_eq!(verdict_after(2, Some(Event::DeletedLogEnds(4)), wrong), Some(false));
+    }
 }
 
 #[test]
