@@ -388,6 +388,15 @@ pub(super) const BUGS: &[Bug] = &[
         scope: BugScope::Node,
     },
     Bug {
+        name: "move-is-removed-twice",
+        title: "two threads end the same move between log directories, and one fails with a MatchError",
+        fixed_in: &[],
+        checks: &[NO_EXCEPTION],
+        effects: Some(&[]),
+        sign: Sign::Quoted(&["MatchError in ReplicaAlterLogDirsThread.removePartitions"]),
+        scope: BugScope::Node,
+    },
+    Bug {
         name: "streams-member-misses-its-tasks",
         title: "a streams group does not repeat the tasks of a lost response",
         fixed_in: &[],
@@ -602,6 +611,24 @@ pub(super) const BUGS: &[Bug] = &[
         effects: Some(&[]),
         sign: Sign::Fact(|facts| facts.symptom == Some(Symptom::ErasedIndex)),
         scope: BugScope::Replica,
+    },
+    Bug {
+        name: "truncation-forgets-largest-timestamp",
+        title: "a segment that is truncated after a clean restart forgets its largest timestamp",
+        fixed_in: &[],
+        checks: &["index-entries"],
+        effects: Some(&[]),
+        sign: Sign::LoggedAfter(&["since clean shutdown file was found"], &["[UnifiedLog", "Truncating to offset"]),
+        scope: BugScope::Replica,
+    },
+    Bug {
+        name: "truncated-voter-skips-kraft-upgrade",
+        title: "after a truncation, a controller skips the upgrade of kraft.version, and cannot write snapshots",
+        fixed_in: &[],
+        checks: &[NO_EXCEPTION],
+        effects: Some(&[]),
+        sign: Sign::Quoted(&["IllegalStateException in RecordsSnapshotWriter$Builder.build"]),
+        scope: BugScope::Node,
     },
     // Its sign is on the broker that gets the markers.
     Bug {
