@@ -25,6 +25,7 @@ pub enum Rule {
     OffsetsFollowFromBothTiers,
     OnlyReplicasAreEligible,
     BrokersAnswerAfterCommits,
+    FencingAwaitsItsLog,
 }
 
 impl Rule {
@@ -49,6 +50,7 @@ impl Rule {
             Rule::BrokersAnswerAfterCommits => {
                 "a leader or coordinator confirms a change only after it has seen its commit"
             }
+            Rule::FencingAwaitsItsLog => "a coordinator shows the epoch that fences a producer only after its commit",
             Rule::ProducerIdsAreReady => "a broker has producer ids before the first client asks for one",
             Rule::ReplicaChangesAtOnce => "the records and the bounds in a response are those of one moment",
             Rule::OnlyEpochsWithRecordsCount => "the end of a leader epoch follows from the records alone",

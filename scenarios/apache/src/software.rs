@@ -38,6 +38,7 @@ const OUR_OWN_RULES: &[Rule] = &[
     Rule::OnlyEpochsWithRecordsCount,
     // `lost-offset` still judges what clients see of that.
     Rule::CoordinatorAwaitsItsLog,
+    Rule::FencingAwaitsItsLog,
 ];
 
 #[derive(Clone)]

@@ -159,7 +159,18 @@ impl Queries {
             Answer::Groups(listed) => coordinators.check_groups(call, listed),
             Answer::Transaction { id, found } => {
                 let found = found.as_ref().map(|(producer, epoch, state)| (*producer, Some(*epoch), state.as_str()));
-                coordinators.check_transaction(call, id, found)
+                let result = coordinators.check_transaction(call, id, found);
+                match found {
+                    // Apache Kafka raises the epoch in memory, and keeps it if the abort cannot be written.
+                    Some((producer, Some(epoch), state @ "Ongoing"))
+                        if matches!(result, Some(Err(_))) && !ctx.requires(Rule::FencingAwaitsItsLog) =>
+                    {
+                        let former = broker_types::ProducerEpoch(epoch.0.saturating_sub(1));
+                        let fenced = coordinators.check_transaction(call, id, Some((producer, Some(former), state)));
+                        fenced.filter(Result::is_ok).or(result)
+                    }
+                    _ => result,
+                }
             }
             Answer::Transactions(listed) => coordinators.check_transactions(call, listed),
             Answer::Access { principal, request, has_right, was_denied } => ensure(has_right != was_denied, || {

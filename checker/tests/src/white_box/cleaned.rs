@@ -31,7 +31,8 @@ fn a_follower_may_copy_other_bytes_only_where_they_were_cleaned() {
 
 #[test]
 fn a_follower_may_skip_offsets_only_where_they_were_cleaned() {
-    assert_eq!([3, 2].map(|cleaned| fails("log-matching", cleaned, &copies(2, &[0, 2]))), [false, true]);
+    assert_eq!([3, 2, 1].map(|cleaned| fails("log-matching", cleaned, &copies(2, &[0, 2]))), [false, false, true]);
+    assert!(fails("log-matching", 2, &copies(2, &[0, 3])), "the gap reaches beyond the cleaned offsets");
     assert!(fails("log-matching", 4, &copies(2, &[0, 2, 1])), "it goes back");
 }
 

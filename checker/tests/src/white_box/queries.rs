@@ -31,10 +31,10 @@ fn is_accepted(high_watermark: i64, answer: Answer) -> bool {
 }
 
 fn verdict(high_watermark: i64, answer: Answer) -> Option<bool> {
-    verdict_after(high_watermark, None, answer)
+    verdict_after(ctx(), high_watermark, None, answer)
 }
 
-fn verdict_after(high_watermark: i64, last: Option<Event>, answer: Answer) -> Option<bool> {
+fn verdict_after(ctx: Context, high_watermark: i64, last: Option<Event>, answer: Answer) -> Option<bool> {
     let mut story = Vec::from(
         [
             changed(Some(2), 2, 2, &[1, 2]),
@@ -54,7 +54,7 @@ fn verdict_after(high_watermark: i64, last: Option<Event>, answer: Answer) -> Op
     ]);
     story.extend(last);
     story.push(gets(answer));
-    let mut results = promises::judge(&story);
+    let mut results = observe(ctx, &story).finish(&EndState::default());
     results.retain(|result| ["log-answers", "described-state"].contains(&result.id.as_str()));
     (results.iter().map(|result| result.opportunities).sum::<u64>() == 1).then(|| fired(&results).is_empty())
 }
@@ -91,8 +91,8 @@ fn the_answers_of_a_deleted_topic_stay_within_its_files() {
     let latest = |end| finds(Latest, at(end, 2, None));
     for [right, wrong] in [[4, 5].map(bounds), [4, 5].map(latest)] {
         assert_eq!(verdict(2, right.clone()), Some(false), "the topic still exists");
-        assert_eq!(verdict_after(2, Some(Event::DeletedLogEnds(4)), right), Some(true));
-        assert_eq!(verdict_after(2, Some(Event::DeletedLogEnds(4)), wrong), Some(false));
+        assert_eq!(verdict_after(ctx(), 2, Some(Event::DeletedLogEnds(4)), right), Some(true));
+        assert_eq!(verdict_after(ctx(), 2, Some(Event::DeletedLogEnds(4)), wrong), Some(false));
     }
 }
 
@@ -182,4 +182,16 @@ fn a_classic_group_is_stable_only_after_a_committed_record() {
         verdict(3, Answer::Group { group: "uncommitted".into(), is_classic: true, found })
     });
     assert_eq!(verdicts, [None, Some(false)]);
+}
+
+#[test]
+fn an_open_transaction_may_show_the_next_epoch_only_if_fencing_precedes_its_commit() {
+    let is_accepted = |rules_off: &[checker::Rule], epoch| {
+        let found = Some((ProducerId(50), ProducerEpoch(epoch), "Ongoing".to_owned()));
+        let ctx = Context { rules_off: rules_off.to_vec(), ..ctx() };
+        verdict_after(ctx, 2, None, Answer::Transaction { id: "transfer".into(), found }).unwrap()
+    };
+    assert_eq!([0, 1, 2, 3].map(|epoch| is_accepted(&[], epoch)), [false, true, false, false]);
+    let off = [checker::Rule::FencingAwaitsItsLog];
+    assert_eq!([0, 1, 2, 3].map(|epoch| is_accepted(&off, epoch)), [false, true, true, false]);
 }

@@ -78,7 +78,9 @@ impl ReplicaSet {
         let at = self.replica(source);
         self.lineage.replicas[at].learn_end(source.at, base);
         let cleaned = source.ctx.cleaned_until(self.id);
-        if role == ReplicaRole::Follower && base < cleaned {
+        // The cleaner can remove the last batch of a segment, so a gap can end exactly where the cleaning has ended.
+        let follows_cleaned = base < cleaned || base == cleaned && self.lineage.replicas[at].log.end() < base;
+        if role == ReplicaRole::Follower && follows_cleaned {
             // Its leader has removed batches. If it keeps the first one of each epoch, the gap belongs to the epoch before it.
             let log = &mut self.lineage.replicas[at].log;
             if !source.ctx.requires(Rule::CleanerKeepsEpochStarts) {
