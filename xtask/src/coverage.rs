@@ -1,5 +1,7 @@
-//! `cargo xtask coverage`: the lines of the broker that a campaign never runs. Tests are not compiled, so they do not count.
+//! `cargo xtask coverage`: the lines of the broker that a campaign never runs, or the conditions that `trial verify`
+//! never takes both ways. Tests are not compiled, so they do not count.
 
+mod conditions;
 mod lines;
 
 use crate::llvm::llvm_tool;
@@ -11,6 +13,8 @@ use std::process::{Command, ExitCode};
 
 /// The measured crates.
 const FOLDERS: [&str; 2] = ["broker/core", "broker/node"];
+/// The code whose conditions `--verify` lists.
+const GUARDS: [&str; 2] = ["broker/core/src/", "broker/node/src/storage/"];
 /// Set while Cargo runs this program in place of the compiler.
 const WRAPS_RUSTC: &str = "XTASK_WRAPS_RUSTC";
 
@@ -22,6 +26,9 @@ pub(crate) struct CoverageArgs {
     /// Number of runs of the catalog [default: one for each scenario]
     #[arg(long)]
     catalog_seeds: Option<u64>,
+    /// Run `trial verify` with this campaign instead, and list the conditions that it never takes both ways
+    #[arg(long, value_name = "CAMPAIGN", conflicts_with_all = ["swarm_seeds", "catalog_seeds"])]
+    verify: Option<u64>,
     /// Number of parallel runs [default: one for each core]
     #[arg(long)]
     jobs: Option<u16>,
@@ -42,30 +49,42 @@ pub(crate) fn coverage(root: &Path, args: &CoverageArgs) -> Result<()> {
     }
     std::fs::create_dir_all(out.join("raw")).with_context(|| format!("cannot create {}", out.display()))?;
     stage("instrumented build", || build(root, args, &out))?;
+    match args.verify {
+        Some(campaign) => stage("verify", || run(&out, args, &["verify", "--campaign", &campaign.to_string()]))?,
+        None => explore_catalog_and_swarm(&out, args)?,
+    }
+
+    let mut merge = Command::new(profdata);
+    merge.current_dir(&out).args(["merge", "--sparse", "--output=trial.profdata", "raw"]);
+    succeed(merge)?;
+    let export = |format: &str| {
+        let mut export = Command::new(&cov);
+        export.current_dir(&out).args(["export", format, "--skip-functions", "--skip-expansions"]);
+        export.args(["--instr-profile=trial.profdata", "trial"]);
+        output_of(export)
+    };
+    let lcov = export("--format=lcov")?;
+    std::fs::write(out.join("lcov.info"), &lcov)?;
+    if args.verify.is_some() {
+        let read = |path: &str| std::fs::read_to_string(root.join(path)).with_context(|| format!("cannot read {path}"));
+        print!("{}", conditions::report(&export("--format=text")?, &GUARDS, &read)?);
+    } else {
+        print!("{}", lines::report(&lcov, &FOLDERS)?);
+    }
+    Ok(())
+}
+
+fn explore_catalog_and_swarm(out: &Path, args: &CoverageArgs) -> Result<()> {
     let catalog = match args.catalog_seeds {
         Some(seeds) => seeds,
         None => {
-            let list = output_of(trial(&out, &["--format", "json", "scenario", "list"]))?;
+            let list = output_of(trial(out, &["--format", "json", "scenario", "list"]))?;
             serde_json::from_str::<Vec<serde_json::Value>>(&list).context("cannot read the list of scenarios")?.len()
                 as u64
         }
     };
-    stage("catalog", || explore(&out, args, catalog, &[]))?;
-    stage("swarm", || explore(&out, args, args.swarm_seeds, &["--swarm"]))?;
-    let (mut merge, mut export) = (Command::new(profdata), Command::new(cov));
-    merge.current_dir(&out).args(["merge", "--sparse", "--output=trial.profdata", "raw"]);
-    succeed(merge)?;
-    export.current_dir(&out).args([
-        "export",
-        "--format=lcov",
-        "--skip-functions",
-        "--instr-profile=trial.profdata",
-        "trial",
-    ]);
-    let lcov = output_of(export)?;
-    std::fs::write(out.join("lcov.info"), &lcov)?;
-    print!("{}", lines::report(&lcov, &FOLDERS)?);
-    Ok(())
+    stage("catalog", || explore(out, args, catalog, &[]))?;
+    stage("swarm", || explore(out, args, args.swarm_seeds, &["--swarm"]))
 }
 
 fn build(root: &Path, args: &CoverageArgs, out: &Path) -> Result<()> {
@@ -91,6 +110,8 @@ pub(crate) fn wrap_rustc() -> Option<ExitCode> {
     // The binary needs the flag to link the code that writes the counters.
     if name == "trial" || FOLDERS.iter().any(|folder| folder.replace('/', "_") == name) {
         rustc.args(["-Cinstrument-coverage", "-Cllvm-args=-runtime-counter-relocation"]);
+        // Counters for conditions are an unstable feature. The toolchain is pinned, and this build is never shipped.
+        rustc.arg("-Zcoverage-options=condition").env("RUSTC_BOOTSTRAP", "1");
     }
     Some(if rustc.status().is_ok_and(|status| status.success()) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -106,11 +127,15 @@ fn explore(out: &Path, args: &CoverageArgs, seeds: u64, more: &[&str]) -> Result
     if seeds == 0 {
         return Ok(());
     }
-    let mut command = trial(out, &["explore", "--no-shrink", "--seeds", &seeds.to_string()]);
-    command.args(more).args(args.jobs.map(|jobs| format!("--jobs={jobs}")));
+    run(out, args, &[&["explore", "--no-shrink", "--seeds", &seeds.to_string()], more].concat())
+}
+
+fn run(out: &Path, args: &CoverageArgs, words: &[&str]) -> Result<()> {
+    let mut command = trial(out, words);
+    command.args(args.jobs.map(|jobs| format!("--jobs={jobs}")));
     let (code, summary) = code_and_output_of(command)?;
     eprint!("{summary}");
     // Failed and inconclusive runs have also run their lines.
-    ensure!(matches!(code, 0 | 10 | 11), "`trial explore` ended with exit code {code}");
+    ensure!(matches!(code, 0 | 10 | 11), "`trial {}` ended with exit code {code}", words[0]);
     Ok(())
 }
