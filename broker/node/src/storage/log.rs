@@ -290,7 +290,10 @@ impl Log {
     async fn append_to_active(&mut self, batches: &mut [LogBatch]) -> Result<(), StorageError> {
         let mut bytes = Vec::with_capacity(2 * batches.len());
         let mut aborts = false;
+        let mut end = self.end;
         for LogBatch { summary, parts, aborted } in &mut *batches {
+            assert!(summary.base_offset >= end, "append at {} after a batch that ends at {end}", summary.base_offset);
+            end = summary.end_offset();
             assert_eq!(parts.iter().map(Bytes::len).sum::<usize>(), summary.size as usize);
             bytes.extend(parts.iter_mut().filter(|part| !part.is_empty()).map(std::mem::take));
             aborts |= aborted.is_some();
@@ -370,6 +373,13 @@ impl Log {
     }
 
     async fn roll(&mut self, base: Offset) -> Result<(), StorageError> {
+        // A new segment with the name of an empty one would be removed with it.
+        let Segment { base: active, size, .. } = *self.active();
+        assert!(
+            base >= self.end && (size > 0 || base > active),
+            "roll at {base} in a log that ends at {}, with {size} bytes in segment {active}",
+            self.end
+        );
         let env = self.env.clone();
         self.segments.last_mut().expect("never empty").seal().await?;
         let next = Segment::create(env.disk(), &self.dir, base, env.wall()).await?;
@@ -558,6 +568,7 @@ impl Log {
         if flushed.truncations != self.truncations {
             return;
         }
+        assert!(flushed.end <= self.end, "a flush up to {} of a log that ends at {}", flushed.end, self.end);
         self.names_synced = self.names_synced.max(flushed.names);
         for (base, changes) in flushed.changes {
             if let Ok(number) = self.segments.binary_search_by_key(&base, |segment| segment.base) {

@@ -402,6 +402,8 @@ impl Quorum {
             }
             raft::Output::Truncate { to } => {
                 let from = self.log.log_end();
+                let applied = self.image.end().offset;
+                assert!(to >= applied, "truncation from {from} to {to}, below the applied metadata at {applied}");
                 // Reported first, because the process can end while the log is being truncated.
                 self.observe(Observation::Truncated(Truncated { partition: TopicIdPartition::METADATA, from, to }));
                 self.flushed_end.set(self.flushed_end.get().min(to.0)).await?;
@@ -409,7 +411,10 @@ impl Quorum {
             }
             raft::Output::Flush { to } => {
                 self.log.flush_now().await?;
-                self.flushed_end.set(self.log.recovery_point().0).await?;
+                let durable = self.log.recovery_point();
+                let end = self.log.log_end();
+                assert!(durable == end, "a sync up to {to} has left the metadata from {durable} to {end} unsynced");
+                self.flushed_end.set(durable.0).await?;
                 self.next.push_back(Next::Raft(raft::Input::LogFlushed { to }));
             }
             raft::Output::Send { to, id, request } => self.send(to, id, request),

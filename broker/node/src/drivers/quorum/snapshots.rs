@@ -194,6 +194,8 @@ impl Quorum {
     /// Deletes the log below its start, which raft has moved.
     pub(super) fn delete_below_start(&mut self) {
         let log_start = self.raft.log().start();
+        let committed = self.raft.high_watermark();
+        assert!(log_start <= committed, "deletion of metadata up to {log_start}, above the high watermark {committed}");
         if self.log.advance_log_start(log_start) {
             self.observe(LogStart { partition: METADATA, log_start }.into());
         }

@@ -273,6 +273,7 @@ impl Hosted {
 
     /// Appends batches. Returns whether a new segment was started. The old one must then be saved.
     pub(super) async fn append(&mut self, batches: Vec<LogBatch>) -> Result<bool, StorageError> {
+        assert!(self.frozen.is_none(), "{}: append while the log changes its directory", self.name);
         let active = self.log.active_base();
         self.log.append(batches).await?;
         let rolled = self.log.active_base() != active;
@@ -285,6 +286,7 @@ impl Hosted {
 
     /// Starts a new segment without an append. The old one must then be saved.
     pub(super) async fn roll(&mut self) -> Result<(), StorageError> {
+        assert!(self.frozen.is_none(), "{}: roll while the log changes its directory", self.name);
         self.log.roll_now().await?;
         self.rolled = true;
         self.request_flush(self.log.log_end());
@@ -307,6 +309,10 @@ impl Hosted {
         let producers = self.rolled.then(|| producer_snapshot(&self.replica));
         // The next start takes a snapshot as proof that the records below it were synced.
         let flush_to = producers.as_ref().map_or(self.flush_to, |(end, _)| self.flush_to.max(*end));
+        if let Some((end, _)) = &producers {
+            let written = self.log.log_end();
+            assert!(*end <= written, "{}: a producer snapshot at {end} of a log that ends at {written}", self.name);
+        }
         let flush = (flush_to > self.log.recovery_point()).then(|| self.log.flush());
         if epochs.is_none() && flush.is_none() && producers.is_none() {
             return None;
@@ -330,8 +336,17 @@ impl Hosted {
         self.log.recovery_point()
     }
 
+    /// A leader's log only grows, and a copy in another directory would keep the removed records.
+    fn assert_may_truncate(&self, to: Offset) {
+        let end = self.log.log_end();
+        let is_leader = self.replica.role() == Some(broker_types::ReplicaRole::Leader);
+        assert!(!is_leader, "{}: the leader truncates from {end} to {to}", self.name);
+        assert!(self.frozen.is_none(), "{}: truncation to {to} while the log changes its directory", self.name);
+    }
+
     /// Truncates the log to end at `to`. Returns whether the recovery point moved back.
     pub(super) async fn truncate_to(&mut self, env: &SharedEnv, to: Offset) -> Result<bool, StorageError> {
+        self.assert_may_truncate(to);
         let before = self.log.recovery_point();
         // Snapshots go first, so that none outlives its batches if the process ends in between.
         remove_producer_snapshots_beyond(env.disk(), self.log.dir(), to).await?;
@@ -349,6 +364,7 @@ impl Hosted {
 
     /// Removes all records. The log continues at `offset`.
     pub(super) async fn truncate_fully(&mut self, env: &SharedEnv, offset: Offset) -> Result<(), StorageError> {
+        self.assert_may_truncate(offset);
         // Snapshots go first. Otherwise a crash in between could leave one at exactly the new start.
         remove_producer_snapshots_beyond(env.disk(), self.log.dir(), Offset::ZERO).await?;
         Checksums::remove(env.disk(), self.log.dir()).await?;

@@ -352,6 +352,10 @@ impl Partitions {
         through: BatchId,
     ) -> (Input, VecDeque<Input>) {
         let hosted = self.hosted.get_mut(&partition).expect("its replica waits for this");
+        let reserved = hosted.replica.log().offsets().next;
+        let end = batches.last().map_or(reserved, |batch| batch.summary.end_offset());
+        assert!(end <= reserved, "{partition}: append up to {end}, but the replica has reserved only {reserved}");
+
         let result = match hosted.append(batches).await {
             Ok(rolled) => {
                 if rolled {
@@ -389,6 +393,8 @@ impl Partitions {
                 hosted.take_batch(batch);
             }
             Output::LogStartMoved { to } => {
+                let committed = hosted.replica.log().offsets().high_watermark;
+                assert!(to <= committed, "{partition}: deletion up to {to}, above the high watermark {committed}");
                 let has_moved = hosted.log.advance_log_start(to);
                 self.remove_segments(partition, has_moved);
             }
@@ -433,6 +439,8 @@ impl Partitions {
     /// Deletes the segments below `until`, which are in the object store.
     pub(super) fn offload(&mut self, partition: TopicIdPartition, until: Offset) {
         let Some(hosted) = self.hosted.get_mut(&partition) else { return };
+        let active = hosted.log.active_base();
+        assert!(until <= active, "{partition}: offloading up to {until}, inside the active segment {active}");
         hosted.log.advance_log_start(until);
         let (removed, prefix) = (hosted.log.remove_segments_below_start(), hosted.take_changed_prefix(until));
         self.files.move_log_start(hosted, removed, prefix);

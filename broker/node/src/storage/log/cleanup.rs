@@ -65,6 +65,11 @@ impl Log {
     pub(crate) fn replace(&mut self, CleanedSegment { mut segment, offsets }: CleanedSegment) -> Option<Swap> {
         let number = |base| self.segments.binary_search_by_key(&base, |segment| segment.base).ok();
         let (first, after) = (number(offsets.start)?, number(offsets.end)?);
+        assert!(
+            first < after && segment.base == offsets.start,
+            "the cleaned segment {} cannot replace the offsets {offsets:?}",
+            segment.base
+        );
         segment.take_final_names(&self.dir);
         let old = self.segments.splice(first..after, [segment]);
         let others = old.skip(1).map(|old| old.base).collect();
