@@ -15,7 +15,7 @@ pub(super) struct Follower {
     leader: Option<BrokerId>,
     /// The fetch without a response yet. The log does not change while there is one. A response to any other position is
     /// outdated and ignored.
-    pending: Option<FetchPosition>,
+    pub(super) pending: Option<FetchPosition>,
     /// The delay before the next fetch, while none is pending.
     delay: Duration,
     /// The leader's high watermark and log start in the last response of this epoch.

@@ -257,6 +257,19 @@ impl Leader {
         self.followers.iter().find(|follower| follower.id == id)
     }
 
+    /// Replaces each time that a decision about the ISR depends on.
+    pub(super) fn map_isr_times(&mut self, map: &dyn Fn(MonoTime) -> MonoTime) {
+        self.next_isr_check = map(self.next_isr_check);
+        self.no_proposal_before = map(self.no_proposal_before);
+        if let Some(Progress::RetryAt(at)) = self.isr.progress() {
+            self.isr.set_progress(Progress::RetryAt(map(at)));
+        }
+        for follower in &mut self.followers {
+            follower.last_caught_up = follower.last_caught_up.map(map);
+            follower.last_fetch_at = map(follower.last_fetch_at);
+        }
+    }
+
     pub(super) fn check_invariants(&self, config: &ReplicaConfig, log: &LogState) {
         let partition = config.partition;
         let offsets = log.offsets();

@@ -28,6 +28,7 @@
 //! expire by another clock (see [`ProducerState`](crate::log::ProducerState)); the leader waits before it repeats a
 //! refused ISR change.
 
+mod comparison;
 mod follower;
 mod io;
 mod isr;
