@@ -133,7 +133,7 @@ def freeze_paths(commit: str) -> None:
     known = {line for file in earlier for line in file.read_text().splitlines()}
     for name, crate in workspace.items():
         # These have no items, or only help our tests.
-        if name in ("broker_allocator", "broker_tests", "checker_tests", "shared_features", "watchdog"):
+        if name in ("broker_allocator", "partition_search", "shared_features", "watchdog") or name.endswith("_tests"):
             continue
         # Their items are promised only under the paths of `scenarios` and `broker_server`.
         if name.startswith("scenarios_") or name == "broker_node":

@@ -17,6 +17,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         &["broker-types", "broker-wire", "broker-core", "broker-env", "broker-security", "broker-node", "commit"],
     ),
     ("broker-client", &["broker-types", "broker-wire", "broker-env", "broker-security"]),
+    ("partition-search", &["broker-types", "broker-wire", "broker-core"]),
     ("sim", &["broker-types", "broker-env"]),
     ("sim-loader", &[]),
     ("sim-guest", &["broker-types", "broker-env", "sim-loader"]),
