@@ -19,6 +19,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+mod conversation;
 mod transactions;
 
 const OK: ErrorCode = ErrorCode::None;

@@ -21,6 +21,7 @@ mod quota;
 mod raft;
 mod remote_log;
 mod transaction;
+mod transcript;
 
 use broker_core::coordinator::Batch;
 use broker_types::{LeaderEpoch, Offset};

@@ -6,6 +6,7 @@ use broker_types::{
 };
 use std::time::Duration;
 
+mod conversations;
 mod follower;
 mod idle;
 mod simulation;
@@ -19,7 +20,7 @@ fn ms(at: u64) -> MonoTime {
     MonoTime::from_millis(at)
 }
 
-fn plain(count: i32) -> BatchSummary {
+pub(crate) fn plain(count: i32) -> BatchSummary {
     BatchSummary {
         base_offset: Offset::ZERO,
         last_offset_delta: count - 1,

@@ -1,5 +1,6 @@
 //! Conversations with a transaction coordinator, with the answers of Apache Kafka 4.3.1 unless a test names the difference.
 
+mod conversation;
 mod random;
 mod tables;
 mod transcripts;
