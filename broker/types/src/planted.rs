@@ -55,6 +55,8 @@ bugs! {
     C15,
     /// Preferred leaders are restored only while no broker is fenced.
     C16,
+    /// Brokers whose sessions end together are fenced from the same metadata (KAFKA-13173).
+    C17,
     /// Retention by size counts a segment twice if it is in both tiers (KAFKA-20732).
     D07,
     /// A follower that is rebuilt from the store loses the producers (KAFKA-14467).
@@ -83,6 +85,10 @@ bugs! {
     G09,
     /// A coordinator loads its partition only if all replicas are in sync.
     G10,
+    /// A static member that returns during a rebalance keeps its member id (KAFKA-8500).
+    G12,
+    /// An offset expires while a transaction replaces it (Redpanda PR 31483).
+    G13,
     /// A restarted leader continues in its old epoch (KAFKA-10527).
     K01,
     /// Metadata records count as committed before they are on disk (KAFKA-10533).
@@ -103,6 +109,8 @@ bugs! {
     K16,
     /// Voters wait for their fetch timeout after their leader has resigned.
     K17,
+    /// A new leader commits before a majority has a record of its epoch (KAFKA-12619).
+    K18,
     /// A flush does not sync the directory (KAFKA-3968).
     L03,
     /// A checkpoint is renamed before it is synced (KAFKA-1539).
@@ -111,6 +119,10 @@ bugs! {
     L10,
     /// A log without a topic id stops the broker (KAFKA-16814).
     L14,
+    /// Recovery omits leader epoch 0 (KAFKA-10432).
+    L16,
+    /// The index entry of the first truncated batch survives (KAFKA-588).
+    L17,
     /// A partition that its owner must revoke counts as free (KAFKA-16147).
     N01,
     /// A member does not leave its group while a heartbeat is in flight (KAFKA-16639).
@@ -169,6 +181,10 @@ bugs! {
     R34,
     /// A leader never shrinks its ISR below min.insync.replicas.
     R35,
+    /// A follower's position never moves back (Redpanda PR 315).
+    R36,
+    /// The high watermark does not wait for a replica that is joining the ISR (RocketMQ issue 5663).
+    R37,
     /// A consumer does not notice that its last records were truncated (KIP-320).
     S01,
     /// A consumer waits forever for a failed search for its coordinator (KAFKA-10793).
@@ -205,6 +221,12 @@ bugs! {
     T31,
     /// Markers wait until all replicas of their partition are in sync.
     T32,
+    /// A retry is acknowledged before the original batch is committed (Pulsar issue 5218).
+    T33,
+    /// A marker is not repeated after a storage error (KAFKA-9749).
+    T34,
+    /// A snapshot of the producers lacks their open transactions (Redpanda PR 30003).
+    T35,
     /// The log cleaner removes a record for a later one that is not committed (KAFKA-13194).
     X01,
     /// A cleaning that ends inside a segment loses aborted transactions (KAFKA-13727).
@@ -213,6 +235,8 @@ bugs! {
     X04,
     /// The age of a tombstone decides when it is removed, not its first cleaning (KIP-534).
     X05,
+    /// An aborted record replaces a committed one (Redpanda PR 6664).
+    X10,
     /// The leader acknowledges acks=all after its own append, before any follower has the record.
     Z01,
     /// Consumers can read up to the log end, beyond the high watermark.

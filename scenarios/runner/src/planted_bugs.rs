@@ -1,6 +1,7 @@
 //! Historic bugs of Kafka and simple mistakes, each with its story and the scenario that finds it. The wrong code is next to the
 //! correct code, behind `planted(Bug::...)`.
 
+mod held_out;
 mod recovery;
 mod shares;
 mod tiers;
@@ -154,6 +155,7 @@ clients waited until their connections closed. Correct: it becomes a follower an
     recovery::C14,
     recovery::C15,
     recovery::C16,
+    held_out::C17,
     tiers::D07,
     tiers::D08,
     tiers::D09,
@@ -220,6 +222,8 @@ continued. The assignment then named the old id, and no member got its partition
         check: "groups-stable",
     },
     recovery::G10,
+    held_out::G12,
+    held_out::G13,
     PlantedBug {
         bug: Bug::K01,
         section: "metadata quorum",
@@ -309,6 +313,7 @@ once its removal is committed.",
     },
     recovery::K16,
     recovery::K17,
+    held_out::K18,
     PlantedBug {
         bug: Bug::L03,
         section: "logs",
@@ -354,6 +359,8 @@ directory aside and continues.",
         scenario: SWARM,
         check: "converges",
     },
+    held_out::L16,
+    held_out::L17,
     PlantedBug {
         bug: Bug::N01,
         section: "consumer groups",
@@ -589,6 +596,8 @@ high watermark has reached its own epoch.",
         check: "lost-offset",
     },
     recovery::R35,
+    held_out::R36,
+    held_out::R37,
     PlantedBug {
         bug: Bug::S01,
         section: "clients",
@@ -767,6 +776,9 @@ partition and stayed open in the other. Correct: wait until the partition has a 
     },
     recovery::T31,
     recovery::T32,
+    held_out::T33,
+    held_out::T34,
+    held_out::T35,
     PlantedBug {
         bug: Bug::X01,
         section: "log cleanup",
@@ -809,6 +821,7 @@ read the value never sees the deletion. Correct: the time counts from that first
         scenario: SWARM,
         check: "cleaned-records",
     },
+    held_out::X10,
     PlantedBug {
         bug: Bug::Z01,
         section: "simple mistakes",

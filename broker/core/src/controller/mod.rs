@@ -44,6 +44,7 @@ pub(crate) use topics::check_name;
 use crate::coordinator::{Batch, Coordinator};
 use crate::metadata::{FEATURES, Feature, KRAFT_VERSION, MetadataImage};
 use broker_types::observation::ControllerAnswered;
+use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset};
 use broker_wire::records::metadata::{FeatureLevelRecord, MetadataRecord, UserScramCredentialRecord};
 use heartbeats::Sessions;
@@ -379,7 +380,12 @@ impl Controller {
         let Role::Active(active) = &mut self.role else { return };
         while let Some(broker) = active.sessions.first_expired(active.image(), now) {
             tracing::info!(%broker, "broker session expired");
-            let records = active.fence(&self.config, broker);
+            let mut records = active.fence(&self.config, broker);
+            for other in active.image().brokers().values().filter(|other| !other.fenced && other.broker != broker) {
+                if !active.sessions.is_alive(other.broker, other.epoch, now) && planted(Bug::C17) {
+                    records.extend(active.fence(&self.config, other.broker));
+                }
+            }
             active.propose(&self.config, records, out);
         }
         if active.next_preferred_election <= now {

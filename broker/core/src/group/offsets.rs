@@ -238,8 +238,10 @@ impl GroupCoordinator {
         let mut records = Vec::new();
         let mut empty = Vec::new();
         for (name, group) in self.log.latest().groups() {
+            let is_due = || !expired(group, self.classic.get(name), self.config.offsets_retention, now.wall).is_empty();
+            let awaits_marker = !(group.pending.is_empty() || is_due() && planted(Bug::G13));
             // A share group never expires.
-            if !group.pending.is_empty() || group.share().is_some() {
+            if awaits_marker || group.share().is_some() {
                 continue;
             }
             let live = self.classic.get(name);

@@ -106,7 +106,8 @@ impl FollowerProgress {
         } else if self.leader_end_at_last_fetch.is_some_and(|end| fetch.offset >= end) {
             self.last_caught_up = self.last_caught_up.max(Some(self.last_fetch_at));
         }
-        self.log_end = Some(fetch.offset);
+        let keeps_position = self.log_end > Some(fetch.offset) && planted(Bug::R36);
+        self.log_end = if keeps_position { self.log_end } else { Some(fetch.offset) };
         self.log_start = fetch.log_start;
         self.broker_epoch = fetch.broker_epoch;
         self.last_fetch_at = now;
@@ -329,7 +330,10 @@ impl Replica {
             Ok((SequenceCheck::Duplicate { base, last }, None)) => {
                 out.push(Output::Discard { batch: produce.batch });
                 out.push(Output::Observe(Observation::Mark(Mark::DuplicateBatch)));
-                let waiter = waiter(&produce);
+                let mut waiter = waiter(&produce);
+                if waiter.acks == Acks::All && last >= self.log.offsets().high_watermark && planted(Bug::T33) {
+                    waiter.acks = Acks::Leader;
+                }
                 if let Role::Leader(leader) = &mut self.role {
                     leader.park(base, last, waiter);
                 }
@@ -451,6 +455,12 @@ impl Replica {
             return;
         }
         for follower in &leader.followers {
+            if matches!(leader.isr, IsrState::PendingExpand { joining, .. } if joining == follower.id)
+                && !follower.is_caught_up(now, offsets.log_end, self.config.replica_lag_time_max)
+                && planted(Bug::R37)
+            {
+                continue;
+            }
             if follower.log_end.is_none_or(|end| end < to)
                 && (follower.counts
                     || (follower.is_caught_up(now, offsets.log_end, self.config.replica_lag_time_max)

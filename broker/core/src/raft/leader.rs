@@ -274,7 +274,7 @@ impl Raft {
         // Only flushed records count. A power loss could remove others after they were reported as committed.
         let own_end = if planted(Bug::K02) { self.log.end() } else { self.log.flushed_end() };
         let Some(to) = leader.majority_end(&self.config, own_end) else { return };
-        if to > leader.epoch_start && to > self.high_watermark {
+        if to > self.high_watermark && (to > leader.epoch_start || to == leader.epoch_start && planted(Bug::K18)) {
             self.advance_high_watermark(to, ReplicaRole::Leader, out);
         }
     }

@@ -183,6 +183,9 @@ impl TransactionCoordinator {
                 }
                 continue;
             }
+            if error == ErrorCode::KafkaStorageError && planted(Bug::T34) {
+                continue;
+            }
             let pause = if error.is_retriable() { RETRY } else { REFUSED_RETRY };
             if !error.is_retriable() {
                 tracing::warn!(transactional_id = %name, %partition, %broker, ?error, "a transaction marker was refused");

@@ -8,6 +8,7 @@ use super::time_index::{TimeEntry, TimeIndex, TimeIndexView};
 use super::whole_file::{remove_if_there, with_suffix};
 use broker_env::{Disk, File, OpenMode};
 use broker_types::lean::LeanMap;
+use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, Offset, WallTime};
 use broker_wire::record_batch::{BatchHeader, HEADER_LEN};
 use bytes::Bytes;
@@ -388,7 +389,9 @@ impl Segment {
         let keeps = |relative: i32| absolute(base, relative) < offset;
         // Indexes first: they may have fewer entries than the log has batches, but not more.
         let stays = |entry: OffsetEntry| u64::try_from(entry.position).is_ok_and(|at| at < position);
-        self.offsets.truncate(|entry| keeps(entry.relative) && stays(entry)).await?;
+        let is_at_cut = |entry: OffsetEntry| base > Offset::ZERO && u64::try_from(entry.position) == Ok(position);
+        let survives = |entry: OffsetEntry| is_at_cut(entry) && planted(Bug::L17);
+        self.offsets.truncate(|entry| keeps(entry.relative) && stays(entry) || survives(entry)).await?;
         self.times.truncate(|entry| keeps(entry.relative)).await?;
         if let Some(index) = &mut self.aborted {
             index.truncate(|entry| entry.marker < offset).await?;

@@ -68,8 +68,10 @@ impl GroupCoordinator {
         if !is_unknown {
             return self.rejoin(call, body, out);
         }
+        let is_stable = group.is_stable();
         let member = self.new_member_id(body.group_instance.as_deref().unwrap_or(&call.client.id));
         if let Some(former) = former {
+            let member = if !is_stable && planted(Bug::G12) { former.clone() } else { member };
             self.replace_static_member(call, body, (former, member), out);
         } else if version >= 4 && body.group_instance.is_none() {
             // Otherwise, clients that time out and join again would leave members behind (KIP-394).

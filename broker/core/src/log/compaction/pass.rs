@@ -130,7 +130,8 @@ impl Pass {
     /// Whether the records of this batch can replace others, or be replaced. Only those need to be read.
     #[must_use]
     pub fn needs_records(&self, batch: &BatchSummary) -> bool {
-        !batch.is_control && batch.record_count > 0 && batch.base_offset < self.dirty.end && !self.is_aborted(batch)
+        let has_records = !batch.is_control && batch.record_count > 0 && batch.base_offset < self.dirty.end;
+        has_records && (!self.is_aborted(batch) || planted(Bug::X10))
     }
 
     fn is_aborted(&self, batch: &BatchSummary) -> bool {

@@ -157,6 +157,9 @@ pub(super) async fn open(
     let mut epochs = LeaderEpochCache::from_entries(below.map(|entry| (entry.epoch, entry.start)));
     let mut scan = log.scan(decided_by_batches);
     while let Some(batch) = scan.next().await? {
+        if batch.leader_epoch == Some(LeaderEpoch(0)) && epochs.latest().is_none() && planted(Bug::L16) {
+            continue;
+        }
         if let Some(epoch) = batch.leader_epoch {
             // Compaction may have removed the first batches.
             let start = if epochs.latest().is_none() { loaded.log_start } else { batch.base_offset };
@@ -437,5 +440,11 @@ impl Save {
 /// part of it, and lie at or above that end.
 fn producer_snapshot(replica: &Replica) -> (Offset, Vec<ProducerSnapshotEntry>) {
     let log = replica.log();
-    (log.offsets().log_end, log.producers().rows().map(|row| entry(&row)).collect())
+    let entries = log.producers().rows().map(|mut row| {
+        if row.transaction_start.is_some() && planted(Bug::T35) {
+            row.transaction_start = None;
+        }
+        entry(&row)
+    });
+    (log.offsets().log_end, entries.collect())
 }
