@@ -33,6 +33,8 @@ pub(crate) struct Packet {
     leaves: SimTime,
     /// The time of arrival, never before that of the previous packet. `NEVER` while the link is blocked.
     pub(crate) at: SimTime,
+    /// A tap has delayed the packet until then. A retransmission after a partition must not arrive earlier.
+    delayed_until: SimTime,
     pub(crate) bytes: Bytes,
     /// Whether this is the end of the stream.
     pub(crate) fin: bool,
@@ -268,7 +270,7 @@ impl Net {
         for (bytes, fin) in packets {
             end.unread += bytes.len();
             behind -= bytes.len();
-            let packet = Packet { sent: now, leaves, at, bytes, fin };
+            let packet = Packet { sent: now, leaves, at, delayed_until: SimTime(now.0 + delay.0), bytes, fin };
             match rate {
                 Some(rate) => packet.split_into(&mut end.inbox, rate, behind, earliest),
                 None => end.inbox.push_back(packet),
@@ -440,7 +442,7 @@ impl Net {
         for packet in inbox.iter_mut().filter(|packet| packet.at == SimTime::NEVER) {
             let from_when = resent.unwrap_or_else(|| next_retransmission(packet.sent, rto, now));
             let (left, arrive) = self.transit_later(from_when, from, to, packet.bytes.len());
-            (resent, packet.leaves, packet.at) = (Some(left), left, arrive.max(last));
+            (resent, packet.leaves, packet.at) = (Some(left), left, arrive.max(last).max(packet.delayed_until));
             last = packet.at;
         }
         conn.ends[side].inbox = inbox;

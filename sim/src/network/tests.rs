@@ -233,6 +233,28 @@ fn a_tap_sees_every_write_and_may_delay_swallow_or_reset_it() {
     }
 }
 
+#[test]
+fn a_partition_does_not_shorten_the_delay_of_a_tap() {
+    for is_cut_first in [false, true] {
+        let arrived = crate::run(1, Config::default(), move |world| async move {
+            let (mut ours, mut theirs, ..) = connected(&world).await;
+            world.set_tap(Box::new(Nth(1, TapVerdict::Delay(Duration::from_secs(10)), Arc::default())));
+            let groups = vec![vec![crate::HostId(0)], vec![crate::HostId(1)]];
+            let install = || world.install(NetworkFault::Partition { groups: groups.clone() });
+            let cut = is_cut_first.then(install);
+            ours.writer.write(Bytes::from_static(b"late")).await.expect("open");
+            let cut = cut.unwrap_or_else(install);
+            world.sleep(Duration::from_secs(1)).await;
+            world.remove(cut);
+
+            theirs.reader.read(&mut BytesMut::new()).await.expect("open");
+            world.now().as_secs()
+        })
+        .expect_clean();
+        assert_eq!(arrived, 10, "is_cut_first: {is_cut_first}");
+    }
+}
+
 /// Accepts connections forever, without using them.
 fn listen_for_ever(env: &SharedEnv) {
     let open = Arc::clone(env);
