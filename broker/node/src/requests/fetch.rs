@@ -178,7 +178,13 @@ fn in_session(
             sessions.end(request.id);
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
-        return Ok(Wanted { session: Some(request), partitions: all, has_resting: sessions.has_resting(request.id) });
+        let has_resting = sessions.has_resting(request.id);
+        // As in Kafka, a session ends with its last partition, and frees its slot.
+        if all.is_empty() && !has_resting {
+            sessions.end(request.id);
+            return Ok(Wanted { session: None, partitions: all, has_resting });
+        }
+        return Ok(Wanted { session: Some(request), partitions: all, has_resting });
     }
     // The client does not use its former session anymore.
     sessions.end(body.session_id);
