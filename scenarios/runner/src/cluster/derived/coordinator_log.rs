@@ -6,8 +6,8 @@ use broker_types::observation::{
     CoordinatorFact, GroupChanged, MemberChanged, MemberGone, OffsetCommitted, StoredOffset, TransactionChanged,
 };
 use broker_types::{
-    CoordinatorKind, GroupId, GroupState, LeaderEpoch, MemberId, ProducerId, TopicId, TopicIdPartition, TopicPartition,
-    TransactionState, TransactionalId,
+    CoordinatorKind, GroupId, GroupState, LeaderEpoch, MemberId, ProducerId, TopicId, TopicIdPartition, TopicName,
+    TopicPartition, TransactionState, TransactionalId,
 };
 use broker_wire::consumer_protocol::ConsumerProtocolAssignment;
 use broker_wire::record_batch::{Record, RecordBatch};
@@ -78,6 +78,8 @@ impl Group {
 pub(super) struct CoordinatorLog {
     groups: LeanMap<GroupId, Group>,
     pub(super) transactions: LeanMap<TransactionalId, TransactionChanged>,
+    /// The topics that transactions have named.
+    topic_names: LeanMap<TopicId, TopicName>,
     /// The commits in open transactions.
     pending: LeanMap<ProducerId, Vec<CoordinatorFact>>,
 }
@@ -163,8 +165,18 @@ impl Replay<'_> {
         };
 
         let topics = value.partitions.iter().flatten();
+        let named =
+            topics.clone().filter_map(|entry| Some(((self.topic_id)(entry.topic.as_str())?, entry.topic.clone())));
+        self.log.topic_names.extend(named);
+        // A coordinator writes no marker to a deleted topic.
+        let exists = |partition: &TopicIdPartition| {
+            let name = self.log.topic_names.get(&partition.topic);
+            name.and_then(|name| (self.topic_id)(name.as_str())) == Some(partition.topic)
+        };
         let partitions = match (value.state, former) {
-            (TransactionState::CompleteCommit | TransactionState::CompleteAbort, Some(former)) => former.partitions,
+            (TransactionState::CompleteCommit | TransactionState::CompleteAbort, Some(former)) => {
+                former.partitions.into_iter().filter(exists).collect()
+            }
             _ => topics.flat_map(|one| of_topic((self.topic_id)(one.topic.as_str()), &one.partitions)).collect(),
         };
         let (producer, producer_epoch, state) = (value.producer_id, value.producer_epoch, value.state);
