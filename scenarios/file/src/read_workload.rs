@@ -203,6 +203,7 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
         retries: fields.get("retries").and_then(|value| value.integer(i128::from(idempotence)..=i128::from(i32::MAX))),
         batch_bytes: fields.get("batch-bytes").and_then(|value| fetching::read_size(&value)),
         timestamp_age: fields.get("timestamp-age").and_then(|value| read_time(&value, 1..=60_000)),
+        any_bytes: fields.or("any-bytes", defaults.any_bytes, Value::boolean),
     };
     let least = SimDuration(produce.linger.0 + produce.request_timeout.unwrap_or(SimDuration::from_millis(100)).0);
     if produce.delivery_timeout.is_some_and(|timeout| timeout < least) {

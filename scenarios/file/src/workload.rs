@@ -120,6 +120,10 @@ pub struct Produce {
     /// default, records carry the current time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timestamp_age: Option<SimDuration>,
+    /// Sends binary keys, empty values, odd headers, and values that resemble unwritten sectors or record batches.
+    #[serde(skip_serializing_if = "is_default")]
+    #[schemars(default)]
+    pub any_bytes: bool,
 }
 
 fn one() -> u32 {
@@ -174,6 +178,7 @@ impl Produce {
             retries: None,
             batch_bytes: None,
             timestamp_age: None,
+            any_bytes: false,
         }
     }
 }

@@ -31,14 +31,14 @@ pub fn value_id(value: Option<&[u8]>) -> Option<ValueId> {
     (u32::from_be_bytes(*magic) == MAGIC).then(|| ValueId(u64::from_be_bytes(*id)))
 }
 
-/// A tombstone has no value, so its id is in this header.
+/// A tombstone or an empty value has no room for an id, so the id is in this header.
 pub(crate) fn tombstone_header(id: ValueId) -> RecordHeader {
     RecordHeader { key: Bytes::from_static(b"id"), value: Some(value_bytes(id, HEADER)) }
 }
 
 /// The id of a record or a tombstone.
 pub(crate) fn record_id(value: Option<&[u8]>, headers: &[RecordHeader]) -> Option<ValueId> {
-    value_id(value.or_else(|| headers.first()?.value.as_deref()))
+    value_id(value.filter(|value| !value.is_empty()).or_else(|| headers.first()?.value.as_deref()))
 }
 
 /// The number in `key-7`, or else a hash that no such number equals.

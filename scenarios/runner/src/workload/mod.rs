@@ -6,6 +6,7 @@ mod admin_requests;
 mod caller;
 mod calls;
 mod consume;
+mod contents;
 mod custom;
 mod delays;
 mod exchanges;

@@ -1,12 +1,12 @@
 //! Producers that send records with unique values at a constant rate.
 
+use super::contents::Contents;
 use super::{ProducerIds, Scene};
-use crate::recorder::{Sending, digest, outcome, tombstone_header, value_bytes};
+use crate::recorder::{Sending, digest, outcome};
 use broker_client::{Acks, ClientConfig, Producer, ProducerConfig, Record};
 use broker_env::{SharedEnv, Task};
 use broker_types::{TopicIdPartition, TopicName};
 use broker_wire::record_batch::Compression;
-use bytes::Bytes;
 use checker::{OpId, Outcome};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -73,11 +73,11 @@ pub fn produce(env: SharedEnv, scene: Scene, workload: Produce, number: u32) -> 
                             turn
                         }
                     };
-                    let key = key.map(|key| Bytes::from(format!("key-{key}")));
                     let is_tombstone = workload.tombstones.ppm > 0 && workload.tombstones.draw(&mut rng);
-                    let (bytes, headers) = match is_tombstone {
-                        true => (None, vec![tombstone_header(value)]),
-                        false => (Some(value_bytes(value, usize::try_from(size).unwrap_or(16))), Vec::new()),
+                    let size = (!is_tombstone).then(|| usize::try_from(size).unwrap_or(16));
+                    let Contents { key, value: bytes, headers } = match workload.any_bytes {
+                        true => Contents::with_any_bytes(value, key, size, &mut rng),
+                        false => Contents::plain(value, key, size),
                     };
                     let hashed = headers.iter().map(|header| (&header.key[..], header.value.as_deref()));
                     let age = workload.timestamp_age.map_or(0, |most| rng.next_u64() % (most.0.as_millis() as u64 + 1));
