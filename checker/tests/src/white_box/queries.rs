@@ -47,11 +47,7 @@ fn verdict_after(ctx: Context, high_watermark: i64, last: Option<Event>, answer:
         .map(|fact| Says(2, 0, fact)),
     );
     let Says(.., open) = transaction("transfer", 50, 1, TransactionState::Ongoing, &[]) else { unreachable!() };
-    story.extend([
-        Says(2, 0, open),
-        member("a", 4, [&[0], &[], &[0]]),
-        group("billing", 4, GroupState::Stable),
-    ]);
+    story.extend([Says(2, 0, open), member("a", 4, [&[0], &[], &[0]]), group("billing", 4, GroupState::Stable)]);
     story.extend(last);
     story.push(gets(answer));
     let mut results = observe(ctx, &story).finish(&EndState::default());

@@ -18,6 +18,7 @@ mod share_fetches;
 mod streams_group;
 mod topics;
 mod transactions;
+mod unusual;
 
 use super::caller::Caller;
 use broker_env::Task;
@@ -47,7 +48,8 @@ pub(super) async fn draw_rights(caller: &mut Caller) -> Option<()> {
     drawn::acls::play(&mut Round::new(caller)).await
 }
 
-const SCRIPTS: usize = 21;
+const USUAL_SCRIPTS: usize = 21;
+const SCRIPTS: usize = USUAL_SCRIPTS + unusual::SCRIPTS;
 
 async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
     topics::create(round).await?;
@@ -70,6 +72,7 @@ async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
         16 => drawn::records::play(round).await,
         19 => streams_group::membership(round).await,
         20 => share_fetches::refusals(round).await,
+        USUAL_SCRIPTS.. => Box::pin(unusual::play(round, script - USUAL_SCRIPTS)).await,
         _ => consumer_group::pattern(round).await,
     }?;
     topics::delete(round).await

@@ -21,6 +21,16 @@ pub(super) fn offset(partition: i32, offset: i64) -> OffsetCommitPartition {
 
 pub(super) async fn commit(
     round: &mut Round<'_>,
+    sender: (&str, i32),
+    offset: OffsetCommitPartition,
+    error: E,
+) -> Option<()> {
+    commit_with_version(round, BY_NAME, sender, offset, error).await
+}
+
+pub(super) async fn commit_with_version(
+    round: &mut Round<'_>,
+    version: i16,
     (member, epoch): (&str, i32),
     one: OffsetCommitPartition,
     error: E,
@@ -34,7 +44,7 @@ pub(super) async fn commit(
         retention_time_ms: None,
         topics: vec![OffsetCommitTopic { topic: TopicRef::Name(round.topic.clone()), partitions: vec![one] }],
     };
-    let result = ask!(round, OffsetCommit, body, BY_NAME).topics.pop()?.partitions.pop()?;
+    let result = ask!(round, OffsetCommit, body, version).topics.pop()?.partitions.pop()?;
     round.expect(&what, result.error, error)
 }
 

@@ -4,11 +4,13 @@ use super::round::Round;
 use super::topics::MAX_BATCH_BYTES;
 use crate::workload::caller::ask;
 use broker_types::{ErrorCode as E, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition};
-use broker_wire::messages::convert::{to_topic_name, to_uuid};
+use broker_wire::messages::convert::{text, to_topic_name, to_uuid};
 use broker_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use broker_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use broker_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use broker_wire::messages::{DeleteRecordsRequest, FetchRequest, InitProducerIdRequest, ProduceRequest};
+use broker_wire::messages::{
+    DeleteRecordsRequest, FetchRequest, InitProducerIdRequest, ProduceRequest, TransactionalId,
+};
 use broker_wire::record_batch::{Compression, RecordBatchBuilder};
 
 /// The log end after [`write_and_read`] has written.
@@ -32,14 +34,34 @@ pub(super) async fn produce(
     batch: Vec<u8>,
     expected: Result<i64, E>,
 ) -> Option<()> {
+    let version = round.caller.pick(&[7, 9, 12])?;
+    let body = ProduceRequest::default().with_transactional_id(None).with_acks(acks);
+    send_batch(round, what, (body, version), batch, expected).await
+}
+
+/// Sends a batch of the round's transaction.
+pub(super) async fn produce_in(
+    round: &mut Round<'_>,
+    what: &str,
+    version: i16,
+    batch: Vec<u8>,
+    expected: Result<i64, E>,
+) -> Option<()> {
+    let id = TransactionalId(text(round.topic.as_str()));
+    let body = ProduceRequest::default().with_transactional_id(Some(id)).with_acks(-1);
+    send_batch(round, what, (body, version), batch, expected).await
+}
+
+async fn send_batch(
+    round: &mut Round<'_>,
+    what: &str,
+    (body, version): (ProduceRequest, i16),
+    batch: Vec<u8>,
+    expected: Result<i64, E>,
+) -> Option<()> {
     let data = vec![PartitionProduceData::default().with_records(Some(batch.into()))];
     let topic = TopicProduceData::default().with_name(to_topic_name(&round.topic)).with_partition_data(data);
-    let body = ProduceRequest::default()
-        .with_transactional_id(None)
-        .with_acks(acks)
-        .with_timeout_ms(2000)
-        .with_topic_data(vec![topic]);
-    let version = round.caller.pick(&[7, 9, 12])?;
+    let body = body.with_timeout_ms(2000).with_topic_data(vec![topic]);
     let result = ask!(round, Produce, body, version).responses.pop()?.partition_responses.pop()?;
     // The clock of the leader may be wrong.
     if result.error_code == E::InvalidTimestamp.code() {

@@ -48,6 +48,8 @@ pub(crate) struct Round<'a> {
     properties: BTreeMap<String, String>,
     /// The partition whose leader has the script's state; `None` for the controller.
     home: Option<(String, i32)>,
+    /// The partitions that hold state from earlier parts of the script, with their leader epochs at that time.
+    former_homes: Vec<((String, i32), Option<LeaderEpoch>)>,
     /// [`Round::era`] when the script began.
     began: (Option<LeaderEpoch>, Option<u64>),
     deadline: MonoTime,
@@ -62,6 +64,7 @@ impl<'a> Round<'a> {
             group: name.as_str().into(),
             properties: properties(&caller.scenario, NodeId(1)),
             home: None,
+            former_homes: Vec::new(),
             began: (None, None),
             deadline: MonoTime::NEVER,
             caller,
@@ -92,6 +95,7 @@ impl<'a> Round<'a> {
 
     fn begin(&mut self, home: Option<(String, i32)>) {
         self.home = home;
+        self.former_homes.clear();
         (self.began, self.deadline) = (self.era(), self.caller.env.mono() + Duration::from_secs(15));
     }
 
@@ -119,6 +123,32 @@ impl<'a> Round<'a> {
     pub(super) async fn use_coordinator(&mut self, kind: CoordinatorKind) -> Option<()> {
         let count = self.caller.scene.shared.view(|view| view.partition_count(kind.topic()));
         self.use_leader(kind.topic(), partition_of(self.topic.as_str(), count as i32)).await
+    }
+
+    /// Directs further requests to another leader. The script still ends if its earlier state may be lost.
+    pub(super) async fn continue_at_leader(&mut self, topic: &str, index: i32) -> Option<()> {
+        let mut former_homes = std::mem::take(&mut self.former_homes);
+        former_homes.extend(self.home.clone().map(|home| (home, self.began.0)));
+        let deadline = self.deadline;
+        let expirations = self.began.1;
+
+        self.use_leader(topic, index).await?;
+        self.former_homes = former_homes;
+        self.deadline = deadline;
+        self.began.1 = expirations;
+        Some(())
+    }
+
+    pub(super) async fn continue_at_coordinator(&mut self, kind: CoordinatorKind) -> Option<()> {
+        let count = self.caller.scene.shared.view(|view| view.partition_count(kind.topic()));
+        self.continue_at_leader(kind.topic(), partition_of(self.topic.as_str(), count as i32)).await
+    }
+
+    fn has_kept_former_leaders(&self) -> bool {
+        self.caller.scene.shared.view(|view| {
+            let mut homes = self.former_homes.iter();
+            homes.all(|((topic, index), epoch)| view.partition(topic, *index).map(|state| state.leader_epoch) == *epoch)
+        })
     }
 
     /// Gives the script its time again, after all its members have renewed their sessions.
@@ -206,7 +236,8 @@ impl<'a> Round<'a> {
         if are_due && results::are_missing(&response) {
             self.caller.expect(&format!("whether the response to {api} ({}) has a result", self.topic), false, true)?;
         }
-        (self.era() == self.began && self.caller.env.mono() < self.deadline).then_some(response)
+        let is_state_known = self.era() == self.began && self.has_kept_former_leaders();
+        (is_state_known && self.caller.env.mono() < self.deadline).then_some(response)
     }
 
     /// Has an error code checked. `None` if the script cannot go on.

@@ -14,6 +14,33 @@ async fn beat(round: &mut Round<'_>, what: &str, body: Beat, error: E) -> Option
     round.expect(&format!("StreamsGroupHeartbeat {what}"), result.error, error).map(|()| result)
 }
 
+fn first_heartbeat(round: &Round<'_>) -> Beat {
+    let part = Subtopology { id: "0".into(), sources: vec![round.topic.clone()], ..Subtopology::default() };
+    Beat {
+        topology: Nullable(Some(Topology { epoch: 0, subtopologies: vec![part] })),
+        rebalance_timeout: Some(Duration::from_secs(30)),
+        process: Some("one".into()),
+        endpoint: Nullable(Some(Endpoint { host: "one".into(), port: 80 })),
+        active: Some(Vec::new()),
+        standby: Some(Vec::new()),
+        warmup: Some(Vec::new()),
+        ..Beat::new(round.group.clone(), "first".into(), 0)
+    }
+}
+
+/// Sends a first heartbeat, and checks its error. Returns `false` if the cluster has no streams groups.
+pub(super) async fn expect_join(round: &mut Round<'_>, what: &str, error: E) -> Option<bool> {
+    match ask!(round, StreamsGroupHeartbeat, first_heartbeat(round)).error {
+        E::UnsupportedVersion => Some(false),
+        found => round.expect(&format!("StreamsGroupHeartbeat {what}"), found, error).map(|()| true),
+    }
+}
+
+pub(super) async fn leave(round: &mut Round<'_>) -> Option<()> {
+    let body = Beat::new(round.group.clone(), "first".into(), -1);
+    beat(round, "that leaves", body, E::None).await.map(drop)
+}
+
 pub(super) async fn membership(round: &mut Round<'_>) -> Option<()> {
     round.use_coordinator(CoordinatorKind::Group).await?;
     round.end_before(round.time("group.streams.session.timeout.ms", 45_000));
@@ -27,18 +54,9 @@ pub(super) async fn membership(round: &mut Round<'_>) -> Option<()> {
     }
     round.expect("StreamsGroupHeartbeat for an unknown group", unknown, E::GroupIdNotFound)?;
 
-    let part = Subtopology { id: "0".into(), sources: vec![round.topic.clone()], ..Subtopology::default() };
-    let first = || Beat {
-        topology: Nullable(Some(Topology { epoch: 0, subtopologies: vec![part.clone()] })),
-        rebalance_timeout: Some(Duration::from_secs(30)),
-        process: Some("one".into()),
-        endpoint: Nullable(Some(Endpoint { host: "one".into(), port: 80 })),
-        active: Some(Vec::new()),
-        standby: Some(Vec::new()),
-        warmup: Some(Vec::new()),
-        ..later(0)
-    };
-    let all = vec![TaskIds { subtopology: part.id.clone(), partitions: vec![0, 1] }];
+    let valid = first_heartbeat(round);
+    let first = || valid.clone();
+    let all = vec![TaskIds { subtopology: "0".into(), partitions: vec![0, 1] }];
     for (what, body) in [
         ("without a member id", Beat { member: "".into(), ..first() }),
         ("with an empty rack", Beat { rack: Some("".into()), ..first() }),
@@ -70,5 +88,27 @@ pub(super) async fn membership(round: &mut Round<'_>) -> Option<()> {
     let epoch = result.member_epoch;
     beat(round, "with a future epoch", later(epoch + 1), E::FencedMemberEpoch).await?;
     beat(round, "of an unknown member", Beat { member: "second".into(), ..later(epoch) }, E::UnknownMemberId).await?;
-    beat(round, "that leaves", later(-1), E::None).await.map(drop)
+    if super::unusual::has_expected_rules(round) {
+        unsupported_changes(round, first(), later(epoch)).await?;
+    }
+    leave(round).await
+}
+
+/// Features of KIP-1071 that brokers lack so far, and changes that a running group does not allow.
+async fn unsupported_changes(round: &mut Round<'_>, first: Beat, later: Beat) -> Option<()> {
+    let tasks = |partition| Some(vec![TaskIds { subtopology: "0".into(), partitions: vec![partition] }]);
+    let reporting = Beat { active: Some(Vec::new()), standby: Some(Vec::new()), warmup: Some(Vec::new()), ..later };
+    let other = Subtopology { id: "1".into(), sources: vec![round.topic.clone()], ..Subtopology::default() };
+    let topology = Nullable(Some(Topology { epoch: 0, subtopologies: vec![other] }));
+    for (what, body) in [
+        ("of a static member", Beat { instance: Some("one".into()), ..reporting.clone() }),
+        ("with task offsets", Beat { task_offsets: Some(Vec::new()), ..reporting.clone() }),
+        ("with the end offsets of tasks", Beat { task_end_offsets: Some(Vec::new()), ..reporting.clone() }),
+        ("with a warm-up task", Beat { warmup: tasks(0), ..reporting.clone() }),
+        ("with a task that does not exist", Beat { active: tasks(7), ..reporting }),
+        ("with another topology", Beat { topology, ..first }),
+    ] {
+        beat(round, what, body, E::InvalidRequest).await?;
+    }
+    Some(())
 }

@@ -10,10 +10,10 @@ use broker_wire::messages::{InitProducerIdRequest, TransactionalId};
 use std::time::Duration;
 
 /// A producer id and its epoch.
-type Identity = (i64, i16);
-const NEW: Identity = (-1, -1);
+pub(super) type Identity = (i64, i16);
+pub(super) const NEW: Identity = (-1, -1);
 
-async fn init(round: &mut Round<'_>, (id, epoch): Identity, timeout_ms: i32, error: E) -> Option<Identity> {
+pub(super) async fn init(round: &mut Round<'_>, (id, epoch): Identity, timeout_ms: i32, error: E) -> Option<Identity> {
     let body = InitProducerIdRequest::default()
         .with_transactional_id(Some(TransactionalId(text(round.topic.as_str()))))
         .with_transaction_timeout_ms(timeout_ms)
@@ -28,7 +28,7 @@ async fn init(round: &mut Round<'_>, (id, epoch): Identity, timeout_ms: i32, err
     Some((result.producer_id.0, result.producer_epoch))
 }
 
-async fn add(round: &mut Round<'_>, (id, epoch): Identity, partitions: &[i32], error: E) -> Option<()> {
+pub(super) async fn add(round: &mut Round<'_>, (id, epoch): Identity, partitions: &[i32], error: E) -> Option<()> {
     let one = AddPartitionsToTxnTransaction {
         transactional_id: round.topic.as_str().into(),
         producer_id: ProducerId(id),
@@ -47,7 +47,13 @@ async fn add(round: &mut Round<'_>, (id, epoch): Identity, partitions: &[i32], e
     )
 }
 
-async fn end(round: &mut Round<'_>, version: i16, (id, epoch): Identity, commit: bool, error: E) -> Option<()> {
+pub(super) async fn end(
+    round: &mut Round<'_>,
+    version: i16,
+    (id, epoch): Identity,
+    commit: bool,
+    error: E,
+) -> Option<()> {
     let body = EndTxnRequest {
         transactional_id: round.topic.as_str().into(),
         producer_id: ProducerId(id),
