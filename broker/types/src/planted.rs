@@ -111,6 +111,8 @@ bugs! {
     K17,
     /// A new leader commits before a majority has a record of its epoch (KAFKA-12619).
     K18,
+    /// A voter with a new disk trusts a log end that was sent to its former disk.
+    K21,
     /// A flush does not sync the directory (KAFKA-3968).
     L03,
     /// A checkpoint is renamed before it is synced (KAFKA-1539).

@@ -9,7 +9,7 @@ macro_rules! kept {
     };
 }
 
-const KEPT: [Folder; 3] = [
+const KEPT: [Folder; 5] = [
     kept!("dense":
         "dense-classic-group" "dense-combined-nodes" "dense-compaction" "dense-consumer-group"
         "dense-controller-hands-over" "dense-controller-stays-down" "dense-controllers-fail"
@@ -27,6 +27,17 @@ const KEPT: [Folder; 3] = [
         "dense-transaction-upgrade" "dense-unclean-election" "dense-uncommitted-tail" "dense-voters-change"
         "dense-zombie-producers"
     ),
+    kept!("guards":
+        "guard-absent-static-member" "guard-alternating-leaders" "guard-any-bytes" "guard-cancelled-move"
+        "guard-compaction-turned-off" "guard-damaged-checkpoints" "guard-damaged-indexes" "guard-damaged-metadata"
+        "guard-damaged-segments" "guard-damaged-single-files" "guard-failing-cleanups" "guard-fetch-sessions"
+        "guard-full-groups" "guard-isr-request-for-a-lost-replica" "guard-large-batches" "guard-late-vote-request"
+        "guard-leader-below-log-start" "guard-loading-coordinators" "guard-log-starts-inside-a-batch"
+        "guard-minimum-rises-during-write" "guard-only-classic-groups" "guard-racks-change" "guard-refused-first-batch"
+        "guard-share-window" "guard-shutdowns" "guard-stale-isr-request" "guard-timestamps" "guard-undeletable-topic"
+        "guard-unusual-requests" "guard-voter-wiped-after-a-change" "guard-voter-wiped-alone"
+    ),
+    kept!("long": "long-last-epoch"),
     kept!("storms":
         "storm-01" "storm-02" "storm-03" "storm-04" "storm-05" "storm-06" "storm-07" "storm-08" "storm-09" "storm-10"
         "storm-11" "storm-12" "storm-13" "storm-14" "storm-15" "storm-16" "storm-17" "storm-18" "storm-19" "storm-20"

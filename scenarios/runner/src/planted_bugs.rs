@@ -315,6 +315,16 @@ once its removal is committed.",
     recovery::K17,
     held_out::K18,
     PlantedBug {
+        bug: Bug::K21,
+        section: "metadata quorum",
+        title: "A voter with a new disk trusts a log end that was sent to its former disk",
+        origin: "our own broker, fixed in 6e174a48",
+        story: "A late request shows a log as it was before the former disk helped it to grow, so the voter helps to \
+elect a log that lacks committed metadata. Correct: a log end counts only from a later epoch.",
+        scenario: "guard-late-vote-request",
+        check: "metadata-leader-completeness",
+    },
+    PlantedBug {
         bug: Bug::L03,
         section: "logs",
         title: "A flush does not sync the directory",

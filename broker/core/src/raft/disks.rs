@@ -20,6 +20,7 @@ use super::follower::FetchState;
 use super::{Output, PeerResponse, Raft, ReplicaKey, Request, Response, SendId, VoteRequest, retry_backoff};
 use broker_types::lean::LeanMap;
 use broker_types::observation::{QuorumDiskReplaced, QuorumRejoined};
+use broker_types::planted::{Bug, planted};
 use broker_types::{DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, OffsetAndEpoch};
 use std::collections::BTreeMap;
 
@@ -74,7 +75,7 @@ impl Disks {
             let Some(seen) = peer.epoch.filter(|seen| *seen < epoch) else { return false };
             // No request can be fresh until a pre-vote has let the epoch rise.
             let counts = peer.is_log_end_fresh || is_pre_vote && seen.next() == epoch;
-            counts && peer.log_end.is_some_and(|theirs| theirs <= log_end)
+            peer.log_end.is_some_and(|theirs| theirs <= log_end) && (counts || planted(Bug::K21))
         };
         !self.known.is_replaced || self.peers.values().all(is_outdone)
     }
