@@ -11,6 +11,7 @@ mod guided;
 mod llvm;
 mod museum;
 mod mutants;
+mod order;
 mod playground;
 mod run;
 mod tidy;
@@ -40,8 +41,10 @@ enum Task {
     Museum(museum::MuseumArgs),
     /// Measure how many mechanical mutations of the broker the swarm finds
     Mutants(mutants::MutantsArgs),
-    /// List the lines of broker/core and broker/node that a campaign never runs
+    /// List the lines of the broker that a campaign never runs, or the conditions that `verify` never takes both ways
     Coverage(coverage::CoverageArgs),
+    /// Choose the scenarios that `trial verify` runs first
+    Order(order::OrderArgs),
     /// Compare the speed and the memory of `trial` with those of another commit
     Bench(bench::BenchArgs),
     /// Measure one commit, and write the figures of the README and of docs/PERFORMANCE.md
@@ -64,6 +67,7 @@ fn main() -> ExitCode {
         Task::Museum(args) => museum::museum(&root, &args),
         Task::Mutants(args) => mutants::mutants(&root, &args),
         Task::Coverage(args) => coverage::coverage(&root, &args),
+        Task::Order(args) => order::order(&root, &args),
         Task::Bench(args) => bench::bench(&root, &args),
         Task::Figures(args) => figures::figures(&root, &args),
         Task::Guided => guided::build(&root).map(|trial| println!("{}", trial.display())),

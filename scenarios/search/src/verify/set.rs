@@ -1,9 +1,9 @@
 //! The runs of a verification, in order. Fresh draws follow them.
 //!
 //! Each regression and catalog scenario runs with one seed, except for the tags `slow` and `fails-on-purpose`. In
-//! scenarios/kept, `dense` gets two seeds, `storms` eight and `draws` three. The suite counts runs instead of time, so
-//! a faster machine gives the same answer. Deadlines are never extended. A run that finishes but is inconclusive is
-//! retried with up to three other seeds.
+//! scenarios/kept, each folder has its own number of seeds. The suite counts runs instead of time, so a faster machine
+//! gives the same answer. Deadlines are never extended. A run that finishes but is inconclusive is retried with up to
+//! three other seeds.
 
 use super::Index;
 use crate::corpus::Search;
@@ -17,8 +17,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The folders of kept scenarios, each with its part and the number of seeds on our broker.
-const KEPT: [(&str, Part, usize); 3] =
-    [("dense", Part::Catalog, 2), ("storms", Part::Swarm, 8), ("draws", Part::Swarm, 3)];
+const KEPT: [(&str, Part, usize); 4] =
+    [("guards", Part::Catalog, 6), ("dense", Part::Catalog, 2), ("storms", Part::Swarm, 8), ("draws", Part::Swarm, 3)];
+/// The scenarios that reach the most states for their cost, best first. `cargo xtask order` writes the list.
+const FIRST: &str = include_str!("../../../kept/first.txt");
 /// The runs that must be equal in two processes: on our broker, and on Apache Kafka.
 const COMPARED: [usize; 2] = [10, 3];
 /// This many scenarios that reach a patch get two more seeds before the others, and one after them.
@@ -59,14 +61,24 @@ fn catalog() -> Runs {
     [of_part(Part::Regressions, regressions), of_part(Part::Catalog, others)].concat()
 }
 
-/// The kept scenarios are the cheapest, so one seed of each comes before the catalog.
+/// The most productive scenarios come first, so that most faulty builds fail early. The kept scenarios are cheaper than
+/// the catalog, so all their seeds follow.
 fn on_own_broker() -> Runs {
     let round = |nth: usize| {
         let folders = KEPT.iter().filter(|(.., seeds)| nth < *seeds);
         folders.flat_map(|(folder, part, _)| of_part(*part, kept_names(folder))).collect::<Runs>()
     };
-    let later = (1..).map(round).take_while(|runs| !runs.is_empty());
-    [round(0), catalog()].into_iter().chain(later).flatten().collect()
+    let rounds = (0..).map(round).take_while(|runs| !runs.is_empty());
+    let mut rest: Runs = rounds.chain([catalog(), of_part(Part::Catalog, kept_names("long"))]).flatten().collect();
+
+    let mut runs = Runs::new();
+    for first in FIRST.lines() {
+        if let Some(position) = rest.iter().position(|(_, name)| name == first) {
+            runs.push(rest.remove(position));
+        }
+    }
+    runs.append(&mut rest);
+    runs
 }
 
 fn for_upgrade() -> Runs {
@@ -217,6 +229,12 @@ mod tests {
         assert_eq!(set.left_out, 0);
         assert!((0..set.needed()).all(|k| !set.spec(k).scenario.run.overtime));
         assert!(set.spec(set.needed()).scenario.run.overtime);
+    }
+
+    #[test]
+    fn the_listed_scenarios_exist_and_run_first() {
+        let runs = on_own_broker();
+        assert!(FIRST.lines().eq(runs.iter().take(FIRST.lines().count()).map(|(_, name)| name)));
     }
 
     #[test]
