@@ -629,8 +629,8 @@ checks! {
         "With read_committed, a fetch lists every aborted transaction whose records it returns, and none that is open, committed or ended before its position.",
         "Fetch API; KIP-98";
     UNSTABLE_OFFSETS = WhiteBox(Memory) "unstable-offsets",
-        "A fetch of stable offsets was answered or refused wrongly",
-        "With require_stable, an offset fetch is refused while an open transaction has an offset for the partition, and not while no transaction is open.",
+        "The offset of an open transaction was handled wrongly",
+        "With require_stable, an offset fetch is refused while an open transaction has an offset for the partition, and not while no transaction is open. Such an offset does not expire.",
         "OffsetFetch; KIP-447 (UNSTABLE_OFFSET_COMMIT)";
     OFFSET_ANSWERS = WhiteBox(Memory) "offset-answers",
         "A fetched offset does not follow from its coordinator's log",

@@ -28,6 +28,8 @@ pub enum Sent {
     Share(super::shares::ShareCall),
     /// A request that resets or deletes the offsets of a share group.
     ShareReset(GroupId),
+    /// OffsetDelete or DeleteGroups.
+    DeleteOffsets(GroupId),
 }
 
 /// Where a request went, and when.

@@ -152,6 +152,6 @@ impl WhiteBox {
         self.observe_coordinators(at, node, 0, &wrote.into(), Change::default());
         let source = Source { ctx: &self.ctx, at, node, incarnation: 0 };
         self.coordinators.logs.appended(source, &mut self.findings, home, epoch, end);
-        self.coordinators.logs.committed(source, home, epoch, end);
+        self.coordinators.logs.committed(source, &mut self.findings, home, epoch, end);
     }
 }

@@ -246,6 +246,7 @@ impl WhiteBox {
             Sent::Leave { group, member } => self.calm.membership_requested(&group, &member, [None; 2]),
             Sent::Share(asked) => self.share_sent(&asked),
             Sent::ShareReset(group) => _ = self.shares.reset.insert(group),
+            Sent::DeleteOffsets(group) => self.coordinators.logs.deletion_requested(group),
             request => self.timeouts.sent(at, request),
         }
     }

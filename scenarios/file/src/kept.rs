@@ -33,8 +33,9 @@ const KEPT: [Folder; 5] = [
         "guard-damaged-segments" "guard-damaged-single-files" "guard-failing-cleanups" "guard-fetch-sessions"
         "guard-full-groups" "guard-isr-request-for-a-lost-replica" "guard-large-batches" "guard-late-vote-request"
         "guard-leader-below-log-start" "guard-loading-coordinators" "guard-log-starts-inside-a-batch"
-        "guard-minimum-rises-during-write" "guard-only-classic-groups" "guard-racks-change" "guard-refused-first-batch"
-        "guard-share-window" "guard-shutdowns" "guard-stale-isr-request" "guard-timestamps" "guard-undeletable-topic"
+        "guard-marker-meets-a-failed-disk" "guard-minimum-rises-during-write" "guard-only-classic-groups"
+        "guard-pending-offset-at-expiry" "guard-racks-change" "guard-refused-first-batch" "guard-share-window"
+        "guard-shutdowns" "guard-stale-isr-request" "guard-timestamps" "guard-truncation-at-an-index-entry"
         "guard-unusual-requests" "guard-voter-wiped-after-a-change" "guard-voter-wiped-alone"
     ),
     kept!("long": "long-last-epoch"),

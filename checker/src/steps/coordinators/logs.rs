@@ -109,6 +109,8 @@ pub(crate) struct Logs {
     pub(crate) moved: Moved,
     producers: Producers,
     deleted_topics: LeanSet<TopicId>,
+    /// The groups whose offsets a client has asked to delete.
+    deletable: LeanSet<GroupId>,
     /// Restored states are replays of the files. They say nothing about what a coordinator has in its memory.
     pub(crate) are_derived: bool,
 }
@@ -143,7 +145,7 @@ impl Logs {
             Observation::HighWatermark(fact) => {
                 facts.replica_changed(node, fact.log_end, Some(fact.high_watermark));
                 if fact.role == ReplicaRole::Leader {
-                    self.committed(source, home, fact.leader_epoch, fact.high_watermark);
+                    self.committed(source, out, home, fact.leader_epoch, fact.high_watermark);
                 }
             }
             _ => {}
@@ -184,14 +186,30 @@ impl Logs {
         }
     }
 
+    pub(crate) fn deletion_requested(&mut self, group: GroupId) {
+        self.deletable.insert(group);
+    }
+
     /// The leader of `epoch` has moved its high watermark to `end`.
-    pub(crate) fn committed(&mut self, source: Source<'_>, home: Home, epoch: LeaderEpoch, end: Offset) {
+    pub(crate) fn committed(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        home: Home,
+        epoch: LeaderEpoch,
+        end: Offset,
+    ) {
         let moved = if self.is_newest(home, epoch) { &mut self.moved } else { &mut Moved::new() };
         let batches = self.facts.entry(home).or_default().committed(epoch, end);
         let own = self.coordinators.get_mut(&(source.node, home)).filter(|own| own.epoch == epoch);
         let Some(offsets) = own.and_then(|own| own.offsets.last_mut()) else { return };
         for fact in batches.iter().flat_map(|batch| &batch.facts) {
             self.producers.committed(epoch, fact);
+            if let CoordinatorFact::OffsetDeleted { group, partition } = fact
+                && !self.deletable.contains(group)
+            {
+                offsets.check_expiry(source, out, &self.deleted_topics, &(group.clone(), partition.clone()));
+            }
             offsets.committed(source.at, fact, moved);
         }
     }

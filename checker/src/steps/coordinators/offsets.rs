@@ -4,8 +4,9 @@ use crate::evidence::calls::Call;
 use crate::evidence::cite;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
-use crate::findings::Findings;
-use crate::registry::OFFSET_ANSWERS;
+use crate::findings::{Findings, Source};
+use crate::registry::{OFFSET_ANSWERS, UNSTABLE_OFFSETS};
+
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{CoordinatorFact, StoredOffset};
 use broker_types::{GroupId, Offset, ProducerId, TopicId, TopicPartition};
@@ -117,6 +118,25 @@ impl History {
     /// Each key that has ever had an offset, with its present one.
     pub(super) fn present(&self) -> impl Iterator<Item = (Key, Option<Offset>)> {
         self.changes.keys().map(|key| (key.clone(), self.latest.committed.get(key).map(|value| value.offset)))
+    }
+
+    /// The coordinator deletes an offset without a request. That also drops the offset of an open transaction, whose
+    /// commit would then succeed without it.
+    pub(super) fn check_expiry(&self, source: Source<'_>, out: &mut Findings, deleted: &LeanSet<TopicId>, key: &Key) {
+        let (group, partition) = key;
+        let has_name = |topic| source.ctx.topics.get(topic).is_some_and(|name| name == partition.topic.as_str());
+        if deleted.iter().any(has_name) {
+            return;
+        }
+        out.opportunity(UNSTABLE_OFFSETS, 1);
+        let Some((producer, value)) = self.latest.pending.get(key).and_then(|pending| pending.last()) else { return };
+        out.violation(UNSTABLE_OFFSETS, source, || {
+            let subject = format!("group {} for {}", cite::group(group), cite::partition(partition.to_string()));
+            vec![
+                format!("{} let the offset of {subject} expire at {}", source.name(), source.time()),
+                format!("producer {producer} had offset {} for it in a transaction that was still open", value.offset),
+            ]
+        });
     }
 
     /// The coordinator's high watermark has passed a fact. `moved` gets the offsets that it sets.

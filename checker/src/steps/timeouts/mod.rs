@@ -203,6 +203,7 @@ impl Timeouts {
             Sent::Leave { .. }
             | Sent::Instance { .. }
             | Sent::Offsets { .. }
+            | Sent::DeleteOffsets(_)
             | Sent::Share(_)
             | Sent::ShareReset(_) => {}
         }

@@ -220,6 +220,23 @@ fn of_the_offsets_of_committed_transactions_the_last_record_counts() {
 }
 
 #[test]
+fn only_a_request_deletes_an_offset_that_a_transaction_has_pending() {
+    let fired = |before: &[CoordinatorFact], requested_for: &str| {
+        let mut log = Log::new(CoordinatorKind::Group);
+        log.judge.sent(log.now, checker::Sent::DeleteOffsets(requested_for.into()));
+        let partition = TopicPartition::new("orders", 0);
+        let deletion = CoordinatorFact::OffsetDeleted { group: "billing".into(), partition };
+        [&[offset(1)], before, &[deletion]].concat().into_iter().for_each(|fact| log.commits(2, fact));
+        log.fired()
+    };
+    let pending = [stored("billing", 2, Some(50))];
+    assert_eq!(fired(&pending, "stock"), ["unstable-offsets"]);
+    assert_eq!(fired(&pending, "billing"), NONE);
+    let aborted = [pending[0].clone(), CoordinatorFact::Marker { producer: ProducerId(50), commit: false }];
+    assert_eq!(fired(&aborted, "stock"), NONE);
+}
+
+#[test]
 fn after_a_loss_each_coordinator_answers_from_its_own_log() {
     let mut log = Log::new(CoordinatorKind::Group);
     log.commits(2, offset(1));

@@ -33,7 +33,8 @@ pub(super) fn listener(
         if let Request::OffsetCommit(body) = request {
             client.0.recorder.commit_sent(sent, body);
         }
-        for request in convert(request).into_iter().chain(claim(request)).chain(share_calls::resets(request)) {
+        let changes = share_calls::resets(request).into_iter().chain(offset_deletions(request));
+        for request in convert(request).into_iter().chain(claim(request)).chain(changes) {
             client.0.shared.judge(|judge| judge.sent(sent, request));
         }
         let (mut asked, client) = (Asked::of(request, has_log_start), client.clone());
@@ -139,6 +140,15 @@ fn convert(request: &Request) -> Option<Sent> {
         },
         _ => return None,
     })
+}
+
+fn offset_deletions(request: &Request) -> impl Iterator<Item = Sent> {
+    let groups = match request {
+        Request::OffsetDelete(body) => std::slice::from_ref(&body.group),
+        Request::DeleteGroups(body) => &body.groups[..],
+        _ => &[],
+    };
+    groups.iter().cloned().map(Sent::DeleteOffsets)
 }
 
 /// What a request can take from other clients: an instance id, or the stable offsets of a group.

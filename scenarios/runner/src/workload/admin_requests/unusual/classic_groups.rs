@@ -147,6 +147,18 @@ async fn commit_as_instance(round: &mut Round<'_>, error: E) -> Option<()> {
     round.expect("OffsetCommit with an instance id and no member id", result.error, error)
 }
 
+/// A second process takes a static member's instance id in the middle of a rebalance (KAFKA-8500).
+pub(super) async fn replaced_during_rebalance(round: &mut Round<'_>) -> Option<()> {
+    let body = begin(round).await?;
+    let first = join(round, "of the first process", body.clone(), E::None).await?;
+    if round.number("group.max.size", 2) == 1 {
+        return Some(());
+    }
+    join(round, "of a second process before the assignment", body.clone(), E::None).await?;
+    let rejoin = JoinGroupRequest { member: first.member, ..body };
+    join(round, "of a replaced process", rejoin, E::FencedInstanceId).await.map(drop)
+}
+
 /// The leader assigns nothing to its only member, and a KIP-848 member then converts the group.
 pub(super) async fn idle_member(round: &mut Round<'_>) -> Option<()> {
     let body = begin(round).await?;

@@ -4,13 +4,14 @@
 mod batches;
 mod classic_groups;
 mod consumer_groups;
+mod reassignments;
 mod share_groups;
 mod transactions;
 
 use super::round::Round;
 
 /// The number of scripts.
-pub(super) const SCRIPTS: usize = 12;
+pub(super) const SCRIPTS: usize = 14;
 
 pub(super) async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
     if !has_expected_rules(round) {
@@ -28,6 +29,8 @@ pub(super) async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
         8 => consumer_groups::full_groups(round).await,
         9 => classic_groups::idle_member(round).await,
         10 => consumer_groups::replaced_by_classic_member(round).await,
+        11 => classic_groups::replaced_during_rebalance(round).await,
+        12 => reassignments::with_fixed_factor(round).await,
         _ => classic_groups::empty_names(round).await,
     }
 }
