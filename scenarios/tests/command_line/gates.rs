@@ -70,7 +70,7 @@ fn a_shard_of_a_verification_passes_alone_and_the_merge_needs_all() {
         let text = user.sees(&format!("verify --shard {shard}/5000 --out all"), 0, &["This shard", "guarantees held"]);
         assert!(text.contains("1 run (1 needed)"), "{text}");
     }
-    user.sees("merge all", 11, &["Too few runs in the catalog part: 2 of", "are missing"]);
+    user.sees("merge all", 11, &["Too few runs in the swarm part: 2 of", "are missing"]);
     crate::schemas::assert_matches("verify", &user.json("merge all"));
     user.sees("verify --shard 0/5000 --out all --campaign 1", 2, &["--campaign differs"]);
 }

@@ -154,7 +154,7 @@ impl Log {
     /// The violated checks about coordinators. These elections lose records, which other checks report.
     pub(super) fn fired(&self) -> Vec<String> {
         let own = "group-epoch-monotone single-owner stable-group commit-fencing transaction-state producer-epochs \
-            transaction-markers offset-answers loaded-state";
+            transaction-markers offset-answers unstable-offsets loaded-state";
         let results = self.judge.clone().finish(&EndState::default());
         fired(&results).into_iter().filter(|id| own.split(' ').any(|own| own == *id)).map(str::to_owned).collect()
     }
