@@ -630,7 +630,8 @@ checks! {
         "Fetch API; KIP-98";
     UNSTABLE_OFFSETS = WhiteBox(Memory) "unstable-offsets",
         "The offset of an open transaction was handled wrongly",
-        "With require_stable, an offset fetch is refused while an open transaction has an offset for the partition, and not while no transaction is open. Such an offset does not expire.",
+        "With require_stable, an offset fetch is refused while an open transaction has an offset for the partition, \
+         and not while no transaction is open. Such an offset does not expire.",
         "OffsetFetch; KIP-447 (UNSTABLE_OFFSET_COMMIT)";
     OFFSET_ANSWERS = WhiteBox(Memory) "offset-answers",
         "A fetched offset does not follow from its coordinator's log",

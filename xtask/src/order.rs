@@ -49,7 +49,8 @@ fn read_runs(shard: &str, runs: &mut BTreeMap<String, Run>) -> Result<()> {
     for line in shard.lines() {
         let line: Value = serde_json::from_str(line)?;
         let run = &line["run"];
-        let (Some(name), Some(events)) = (run["scenario"].as_str(), run["events"].as_u64()) else { continue };
+        let Some(name) = run["scenario"].as_str() else { continue };
+        let Some(events) = run["events"].as_u64() else { continue };
         if run["drawn"] != true {
             let signals = run["signals"].as_str().unwrap_or_default().as_bytes().chunks(DIGITS);
             runs.entry(name.to_owned()).or_insert_with(|| Run { events, signals: signals.map(Vec::from).collect() });

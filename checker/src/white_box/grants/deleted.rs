@@ -45,7 +45,8 @@ impl WhiteBox {
         if returned > reached {
             let ctx = &self.ctx;
             self.findings.find(LOG_ANSWERS, ctx, None, Some(call.ended), || {
-                let (name, node) = (ctx.partition_name(partition), ctx.node_name(call.broker));
+                let name = ctx.partition_name(partition);
+                let node = ctx.node_name(call.broker);
                 let lines = vec![
                     format!("{name}: {node} returned offset {returned} at {}", seconds(call.ended)),
                     format!("its log of this deleted topic never ended after offset {reached}"),

@@ -1,6 +1,7 @@
 //! Tests of the list of planted bugs.
 
 use super::*;
+use checker::Violation;
 
 #[test]
 fn a_failure_is_compared_with_old_bugs() {

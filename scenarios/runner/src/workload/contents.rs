@@ -9,7 +9,8 @@ use checker::ValueId;
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 
-/// The first keys with `any-bytes`. They differ only in length, equal the keys of transaction markers, or are not UTF-8.
+/// The first keys with `any-bytes`. They differ only in length, equal the keys of transaction markers, or are not
+/// UTF-8.
 const SPECIAL_KEYS: [&[u8]; 6] = [b"", b"\0", b"\0\0\0\0", b"\0\0\0\x01", b"\xff\xfe", b"\xff\xff"];
 
 pub(super) struct Contents {

@@ -93,6 +93,15 @@ impl<'a> Round<'a> {
         })
     }
 
+    /// Whether the cluster follows Apache Kafka 4.3. Earlier releases lack some requests, or return other errors.
+    pub(super) fn has_current_rules(&self) -> bool {
+        let software = &self.caller.scenario.cluster.software;
+        software.apache.as_ref().is_none_or(|kafka| {
+            let release: Vec<u32> = kafka.version.split('.').map_while(|part| part.parse().ok()).take(2).collect();
+            release[..] >= [4, 3][..] && !software.has_upgrade()
+        })
+    }
+
     fn begin(&mut self, home: Option<(String, i32)>) {
         self.home = home;
         self.former_homes.clear();

@@ -88,7 +88,7 @@ pub(super) async fn membership(round: &mut Round<'_>) -> Option<()> {
     let epoch = result.member_epoch;
     beat(round, "with a future epoch", later(epoch + 1), E::FencedMemberEpoch).await?;
     beat(round, "of an unknown member", Beat { member: "second".into(), ..later(epoch) }, E::UnknownMemberId).await?;
-    if super::unusual::has_expected_rules(round) {
+    if round.has_current_rules() {
         unsupported_changes(round, first(), later(epoch)).await?;
     }
     leave(round).await

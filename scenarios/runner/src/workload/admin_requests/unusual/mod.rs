@@ -14,7 +14,7 @@ use super::round::Round;
 pub(super) const SCRIPTS: usize = 14;
 
 pub(super) async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
-    if !has_expected_rules(round) {
+    if !round.has_current_rules() {
         return Some(());
     }
     match script {
@@ -33,13 +33,4 @@ pub(super) async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
         12 => reassignments::with_fixed_factor(round).await,
         _ => classic_groups::empty_names(round).await,
     }
-}
-
-/// The scripts expect the results of Apache Kafka 4.3. Earlier releases lack some requests, or return other errors.
-pub(super) fn has_expected_rules(round: &Round<'_>) -> bool {
-    let software = &round.caller.scenario.cluster.software;
-    software.apache.as_ref().is_none_or(|kafka| {
-        let release: Vec<u32> = kafka.version.split('.').map_while(|part| part.parse().ok()).take(2).collect();
-        release[..] >= [4, 3][..] && !software.has_upgrade()
-    })
 }
