@@ -567,6 +567,7 @@ fn a_new_leader_marks_its_epoch_before_it_writes() {
     let mut lab = Lab::leader_with(log_of(&[(0, 10)]), |_| {});
     assert_eq!(lab.replica.log().epochs().start_of(LeaderEpoch(1)), Some(Offset(10)));
     assert_eq!(lab.query(OffsetQuery::EndOfEpoch(Some(LeaderEpoch(0))), Some(1)), found(10, 0));
+    assert_eq!(lab.query(OffsetQuery::EndOfEpoch(Some(LeaderEpoch(2))), Some(1)), Output::Offset(Ok(None)));
 }
 
 #[test]

@@ -80,7 +80,9 @@ impl Replica {
             }
             OffsetQuery::Tiered | OffsetQuery::PendingUpload => None,
             OffsetQuery::EndOfEpoch(epoch) => {
-                let end = epoch.and_then(|epoch| epochs.end_offset_for(epoch, offsets.log_end));
+                // An epoch above the latest one has no end in this log.
+                let known = epoch.filter(|epoch| Some(*epoch) <= epochs.latest());
+                let end = known.and_then(|epoch| epochs.end_offset_for(epoch, offsets.log_end));
                 end.map(|end| FoundOffset { offset: end.offset, leader_epoch: Some(end.epoch) })
             }
             OffsetQuery::DeleteRecords { before } => {

@@ -166,6 +166,9 @@ impl TransactionCoordinator {
         out: &mut Vec<Output>,
     ) -> Result<Answer, Refusal> {
         let (name, claimed) = (&body.transactional_id, Identity { id: body.producer_id, epoch: body.producer_epoch });
+        if name.as_str().is_empty() {
+            return Err(ErrorCode::InvalidRequest.into());
+        }
         if version < RETURNS_EPOCH {
             self.end_in_same_epoch(now, name, claimed, body.commit, out)
         } else {

@@ -107,6 +107,9 @@ impl GroupCoordinator {
             draft
         } else {
             let Some(group) = self.consumer_group(&body.group) else { return group_not_found(&body.group) };
+            if !self.has_room(group, id) {
+                return refuse(ErrorCode::GroupMaxSizeReached, "The consumer group is full.");
+            }
             check_member(group, body)?;
             if let Err(error) = group.check_epoch(id, body.member_epoch, owned.as_ref()) {
                 let message = format!("The member epoch is {}, not {}.", group.member_epoch(id), body.member_epoch);

@@ -83,9 +83,11 @@ pub(super) async fn membership(round: &mut Round<'_>) -> Option<()> {
     }
     let second = |member_epoch| Beat { member: "second".into(), member_epoch, ..valid() };
     beat(round, "with a future epoch", Beat { member_epoch: epoch + 1, ..valid() }, E::FencedMemberEpoch).await?;
-    beat(round, "of an unknown member", Beat { instance: None, ..second(epoch) }, E::UnknownMemberId).await?;
-    beat(round, "with the instance of another member", second(epoch), E::FencedInstanceId).await?;
-    if round.number("group.consumer.max.size", 2) > 1 {
+    let has_room = round.number("group.consumer.max.size", 2) > 1;
+    let unknown = if has_room { E::UnknownMemberId } else { E::GroupMaxSizeReached };
+    beat(round, "of an unknown member", Beat { instance: None, ..second(epoch) }, unknown).await?;
+    if has_room {
+        beat(round, "with the instance of another member", second(epoch), E::FencedInstanceId).await?;
         beat(round, "that joins with an instance in use", second(0), E::UnreleasedInstanceId).await?;
         beat(round, "that leaves for a while", Beat { member_epoch: -2, ..valid() }, E::None).await?;
         join(round, second(0)).await?;

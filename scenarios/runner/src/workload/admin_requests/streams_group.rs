@@ -9,7 +9,12 @@ use broker_wire::messages::streams::{
 };
 use std::time::Duration;
 
-async fn beat(round: &mut Round<'_>, what: &str, body: Beat, error: E) -> Option<StreamsGroupHeartbeatResponse> {
+pub(super) async fn beat(
+    round: &mut Round<'_>,
+    what: &str,
+    body: Beat,
+    error: E,
+) -> Option<StreamsGroupHeartbeatResponse> {
     let result = ask!(round, StreamsGroupHeartbeat, body);
     round.expect(&format!("StreamsGroupHeartbeat {what}"), result.error, error).map(|()| result)
 }
@@ -34,6 +39,19 @@ pub(super) async fn expect_join(round: &mut Round<'_>, what: &str, error: E) -> 
         E::UnsupportedVersion => Some(false),
         found => round.expect(&format!("StreamsGroupHeartbeat {what}"), found, error).map(|()| true),
     }
+}
+
+/// Joins, and sends heartbeats until the member has tasks. Returns its epoch.
+pub(super) async fn join(round: &mut Round<'_>) -> Option<i32> {
+    let mut result = beat(round, "that joins", first_heartbeat(round), E::None).await?;
+    round.caller.env.sleep(round.time("group.streams.initial.rebalance.delay.ms", 3000)).await;
+    let since = round.caller.scene.now();
+    while result.active.iter().flatten().next().is_none() {
+        let body = Beat::new(round.group.clone(), "first".into(), result.member_epoch);
+        result = beat(round, "that waits for tasks", body, E::None).await?;
+        round.wait_for("the first assignment", since).await?;
+    }
+    Some(result.member_epoch)
 }
 
 pub(super) async fn leave(round: &mut Round<'_>) -> Option<()> {

@@ -91,6 +91,11 @@ pub(super) async fn refusals(round: &mut Round<'_>) -> Option<()> {
         ("an assignment and a size", vec![assigned(&[(0, &[1])]).with_num_partitions(1)], E::InvalidRequest),
         ("a gap in the assignment", vec![assigned(&[(0, &[1]), (2, &[1])])], E::InvalidReplicaAssignment),
         ("the same replica twice", vec![assigned(&[(0, &[1, 1])])], E::InvalidReplicaAssignment),
+        ("an empty list of replicas", vec![assigned(&[(0, &[])])], E::InvalidReplicaAssignment),
+        ("one partition twice", vec![assigned(&[(0, &[1]), (0, &[1])])], E::InvalidReplicaAssignment),
+        ("an assignment and a factor", vec![assigned(&[(0, &[1])]).with_replication_factor(1)], E::InvalidRequest),
+        ("a negative number of partitions", vec![topic(&new, -2, 1)], E::InvalidPartitions),
+        ("a negative factor", vec![topic(&new, 1, -2)], E::InvalidReplicationFactor),
         ("an unknown broker", vec![assigned(&[(0, &[1, 999])])], E::InvalidReplicaAssignment),
         ("uneven partitions", vec![assigned(&[(0, &[1]), (1, &[1, 2])])], E::InvalidReplicaAssignment),
     ] {

@@ -111,6 +111,11 @@ async fn create(round: &mut Round<'_>, model: &mut Model) -> Option<()> {
 }
 
 async fn extend(round: &mut Round<'_>, model: &mut Model) -> Option<()> {
+    // Apache Kafka takes the replication factor from whichever partition its hash table returns first.
+    let is_uneven = model.iter().any(|replicas| replicas.len() != model[0].len());
+    if is_uneven && round.caller.scenario.cluster.software.apache.is_some() {
+        return Some(());
+    }
     let (added, is_trial) = (round.caller.below(3), round.caller.below(5) == 0);
     let (new, assigned) = draw_partitions(round, added, model.first()?.len());
     let one = |ids: &Vec<i32>| CreatePartitionsAssignment::default().with_broker_ids(brokers(ids));

@@ -4,6 +4,9 @@
 mod batches;
 mod classic_groups;
 mod consumer_groups;
+mod endings;
+mod partitions;
+mod previous_epochs;
 mod reassignments;
 mod share_groups;
 mod transactions;
@@ -11,7 +14,7 @@ mod transactions;
 use super::round::Round;
 
 /// The number of scripts.
-pub(super) const SCRIPTS: usize = 14;
+pub(super) const SCRIPTS: usize = 21;
 
 pub(super) async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
     if !round.has_current_rules() {
@@ -31,6 +34,13 @@ pub(super) async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
         10 => consumer_groups::replaced_by_classic_member(round).await,
         11 => classic_groups::replaced_during_rebalance(round).await,
         12 => reassignments::with_fixed_factor(round).await,
+        13 => endings::within_one_epoch(round).await,
+        14 => previous_epochs::in_consumer_group(round).await,
+        15 => partitions::tools(round).await,
+        16 => previous_epochs::in_streams_group(round).await,
+        17 => endings::with_new_epochs(round).await,
+        18 => previous_epochs::in_share_group(round).await,
+        19 => reassignments::of_unknown_topics(round).await,
         _ => classic_groups::empty_names(round).await,
     }
 }

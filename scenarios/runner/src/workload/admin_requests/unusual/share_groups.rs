@@ -45,7 +45,7 @@ pub(super) async fn expect_refused_join(round: &mut Round<'_>, group: &str, erro
 }
 
 /// `None` if no other workload uses share groups, so that their coordinators may not exist.
-async fn begin(round: &mut Round<'_>) -> Option<()> {
+pub(super) async fn begin(round: &mut Round<'_>) -> Option<()> {
     let count = round.caller.scene.shared.view(|view| view.partition_count(CoordinatorKind::Share.topic()));
     if count == 0 {
         return None;

@@ -19,7 +19,7 @@ const CLIENT_ADDS: i16 = 4;
 const OLD_PRODUCE: i16 = 9;
 const BROKER_ADDS: i16 = 12;
 
-async fn begin(round: &mut Round<'_>) -> Option<Identity> {
+pub(super) async fn begin(round: &mut Round<'_>) -> Option<Identity> {
     round.use_coordinator(CoordinatorKind::Transaction).await?;
     let timeout = round.time("transaction.max.timeout.ms", 900_000).min(Duration::from_secs(20));
     round.end_before_wall_time(round.time("transactional.id.expiration.ms", 604_800_000).min(timeout))?;
@@ -156,5 +156,15 @@ pub(super) async fn empty_name(round: &mut Round<'_>) -> Option<()> {
     round.expect_code("InitProducerId with an empty transactional id", error, E::InvalidRequest)?;
     let body = DescribeTransactionsRequest { transactional_ids: vec!["".into()] };
     let error = ask!(round, DescribeTransactions, body).transactions.pop()?.error;
-    round.expect("DescribeTransactions for an empty transactional id", error, E::InvalidRequest)
+    round.expect("DescribeTransactions for an empty transactional id", error, E::InvalidRequest)?;
+
+    let body = EndTxnRequest {
+        transactional_id: "".into(),
+        producer_id: ProducerId(0),
+        producer_epoch: ProducerEpoch(0),
+        commit: true,
+    };
+    let version = round.caller.pick(&[CLIENT_ADDS, CLIENT_ADDS + 1])?;
+    let error = ask!(round, EndTxn, body, version).error;
+    round.expect("EndTxn with an empty transactional id", error, E::InvalidRequest)
 }
