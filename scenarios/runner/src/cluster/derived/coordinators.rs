@@ -12,7 +12,8 @@ use broker_types::observation::{
     TransactionChanged,
 };
 use broker_types::{
-    CoordinatorKind, GroupState, LeaderEpoch, Mark, NodeId, Observation, Offset, TopicIdPartition, TransactionalId,
+    CoordinatorKind, GroupId, GroupState, LeaderEpoch, Mark, NodeId, Observation, Offset, TopicIdPartition,
+    TransactionalId,
 };
 use broker_wire::messages::streams::StreamsGroupHeartbeatRequest;
 use broker_wire::record_batch::RecordBatch;
@@ -46,6 +47,17 @@ impl Coordinators {
 pub(super) fn kind_of((_, folder): &Key) -> Option<CoordinatorKind> {
     let (topic, _) = folder.rsplit_once('-')?;
     [CoordinatorKind::Group, CoordinatorKind::Transaction].into_iter().find(|kind| kind.topic() == topic)
+}
+
+/// A group that changes its protocol is deleted and written again in one batch, and keeps its epoch. Only an empty group
+/// is replaced by a new one, which begins in epoch 0.
+fn is_converted(group: &GroupId, batch: &[CoordinatorFact]) -> bool {
+    batch.iter().any(|fact| match fact {
+        CoordinatorFact::Group(next) if next.group == *group => {
+            next.state != GroupState::Dead && (next.state, next.epoch) != (GroupState::Empty, 0)
+        }
+        _ => false,
+    })
 }
 
 impl Deriver {
@@ -203,13 +215,9 @@ impl Deriver {
     }
 
     fn report_committed(&self, node: NodeId, coordinator_epoch: LeaderEpoch, facts: &[CoordinatorFact]) {
-        // A group that changes its protocol is deleted and written again in one batch. It is never dead meanwhile.
-        let lives = |group| {
-            facts.iter().any(|fact| matches!(fact, CoordinatorFact::Group(one) if one.group == group && one.state != GroupState::Dead))
-        };
         for fact in facts.iter().cloned() {
             let observation: Observation = match fact {
-                CoordinatorFact::Group(fact) if fact.state != GroupState::Dead || !lives(fact.group.clone()) => {
+                CoordinatorFact::Group(fact) if fact.state != GroupState::Dead || !is_converted(&fact.group, facts) => {
                     fact.into()
                 }
                 CoordinatorFact::Member(fact) => fact.into(),
@@ -231,5 +239,25 @@ impl Deriver {
         let is_lacking =
             request.member_epoch > 0 && named < logs.find_map(|log| log.tasks(&request.group, &request.member))?;
         is_lacking.then(|| self.note_sign_in(super::signs::TASKS_NOT_REPEATED, node, request.group.to_string()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use broker_types::observation::GroupChanged;
+
+    #[test]
+    fn only_the_new_successor_of_an_empty_group_may_begin_with_a_lower_epoch() {
+        let group = GroupId::from("billing");
+        let fact = |state, epoch| {
+            let (group, coordinator_epoch) = (group.clone(), LeaderEpoch(0));
+            CoordinatorFact::Group(GroupChanged { group, coordinator_epoch, is_classic: true, epoch, state })
+        };
+        let is_followed_by = |state, epoch| is_converted(&group, &[fact(GroupState::Dead, 7), fact(state, epoch)]);
+
+        assert!(!is_followed_by(GroupState::Empty, 0));
+        assert!(is_followed_by(GroupState::Stable, 0), "the checker must see this epoch move back");
+        assert!(is_followed_by(GroupState::Empty, 3));
     }
 }
