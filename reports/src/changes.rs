@@ -20,6 +20,12 @@ pub struct Changes {
     /// Indexes of `places`.
     #[serde(default)]
     pub reached: BTreeSet<usize>,
+    /// Both sides of each condition that only the baseline has. Only `trial verify` watches them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed: Vec<Place>,
+    /// The indexes of `removed` that runs on the baseline have reached.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub reached_on_baseline: BTreeSet<usize>,
 }
 
 /// Code in one line of source, or one side of a condition.
@@ -48,19 +54,31 @@ fn listed(names: &[String]) -> String {
 }
 
 impl Changes {
-    /// Takes what has run. The places are numbered after the methods.
+    /// Takes what has run. The places are numbered after the methods, and the removed sides after the places.
     #[doc(hidden)]
     #[must_use]
     pub fn after(self, numbers: &BTreeSet<usize>) -> Self {
-        let methods = self.methods.len();
-        let reached = numbers.range(methods..).map(|number| number - methods).collect();
-        Changes { executed: numbers.range(..methods).copied().collect(), reached, ..self }
+        let [first_place, first_removed] = self.first_numbers();
+        let between = |first, end| numbers.range(first..end).map(|number| number - first).collect();
+        Changes {
+            executed: between(0, first_place),
+            reached: between(first_place, first_removed),
+            reached_on_baseline: between(first_removed, usize::MAX),
+            ..self
+        }
+    }
+
+    fn first_numbers(&self) -> [usize; 2] {
+        [self.methods.len(), self.methods.len() + self.places.len()]
     }
 
     /// The reverse of [`Self::after`].
     #[doc(hidden)]
     pub fn numbers(&self) -> impl Iterator<Item = usize> {
-        self.executed.iter().copied().chain(self.reached.iter().map(|index| index + self.methods.len()))
+        let [first_place, first_removed] = self.first_numbers();
+        let places = self.reached.iter().map(move |index| index + first_place);
+        let removed = self.reached_on_baseline.iter().map(move |index| index + first_removed);
+        self.executed.iter().copied().chain(places).chain(removed)
     }
 
     /// Whether code has changed, and none of it has run.
@@ -71,7 +89,27 @@ impl Changes {
 
     #[must_use]
     pub fn has_all_run(&self) -> bool {
-        self.not_executed().is_empty() && self.not_reached().is_empty()
+        self.not_executed().is_empty() && self.not_reached().is_empty() && self.removed_not_reached().is_empty()
+    }
+
+    /// The removed conditions that did not go both ways on the baseline.
+    fn removed_not_reached(&self) -> Vec<String> {
+        let open = self.removed.iter().enumerate().filter(|(index, _)| !self.reached_on_baseline.contains(index));
+        let open: BTreeSet<&Place> = open.map(|(_, place)| place).collect();
+        open.into_iter()
+            .map(|Place { file, line, condition }| format!("condition {condition} in {file}:{line}"))
+            .collect()
+    }
+
+    fn about_removed(&self) -> String {
+        let count = counted(self.removed.len() as u64 / 2, "condition");
+        match &self.removed_not_reached()[..] {
+            _ if self.removed.is_empty() => String::new(),
+            [] => format!(" The patch removes {count}. On the baseline, each went both ways."),
+            open => {
+                format!(" The patch removes {count}. On the baseline, these did not go both ways: {}.", listed(open))
+            }
+        }
     }
 
     /// A line has run if any of its code has. If not, it also stands for its conditions.
@@ -106,17 +144,24 @@ impl Changes {
         let executed = format!("{subject} executed {} of {}.", all - open.len(), counted(all as u64, "changed method"));
         let methods: Vec<String> = open.iter().map(|name| without_packages(name)).collect();
         let methods = if open.is_empty() { String::new() } else { format!(" Not executed: {}.", listed(&methods)) };
-        match &self.not_reached()[..] {
+        let changed = match &self.not_reached()[..] {
             _ if all == 0 => "No method of Apache Kafka has new code.".to_owned(),
             [] if self.places.is_empty() || !open.is_empty() => executed + &methods,
             [] => format!("{executed} Each changed line and branch has run."),
             places => format!("{executed}{methods} These changes never ran: {}.", listed(places)),
-        }
+        };
+        changed + &self.about_removed()
     }
 
     #[must_use]
     pub fn json(&self) -> Value {
-        json!({ "count": self.methods.len(), "not_executed": self.not_executed(), "not_reached": self.not_reached() })
+        json!({
+            "count": self.methods.len(),
+            "not_executed": self.not_executed(),
+            "not_reached": self.not_reached(),
+            "removed_conditions": self.removed.len() / 2,
+            "removed_not_reached": self.removed_not_reached(),
+        })
     }
 }
 
@@ -133,6 +178,19 @@ mod tests {
         assert!(entered.is_untested() && !partly.is_untested() && !partly.has_all_run() && wholly.has_all_run());
         assert_eq!(entered.not_reached(), ["A.java:7"]);
         assert_eq!(partly.not_reached(), ["one side of condition 1 in A.java:7", "condition 2 in A.java:7"]);
+    }
+
+    #[test]
+    fn a_removed_condition_must_go_both_ways_on_the_baseline() {
+        let [line, side] = [0, 2].map(|condition| Place { file: "A.java".to_owned(), line: 7, condition });
+        let methods = vec!["k.A.one()".to_owned()];
+        let changes = Changes { methods, places: vec![line], removed: vec![side; 2], ..Changes::default() };
+        let [one_way, both_ways] = [3, 4].map(|count| changes.clone().after(&(0..count).collect()));
+
+        assert!(!one_way.has_all_run() && both_ways.has_all_run() && both_ways.numbers().eq(0..4));
+        assert!(one_way.sentence("The runs").ends_with("these did not go both ways: condition 2 in A.java:7."));
+        assert!(both_ways.sentence("The runs").ends_with("removes 1 condition. On the baseline, each went both ways."));
+        assert!(changes.after(&[0, 2, 3].into()).is_untested());
     }
 
     #[test]

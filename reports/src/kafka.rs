@@ -40,6 +40,10 @@ pub struct Kafka {
     #[doc(hidden)]
     #[serde(skip)]
     pub branches: Vec<u32>,
+    /// With `--mutant`, the agent's numbers for the sides of conditions and the calls that the nodes have reached.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub sides: Vec<u32>,
     /// The probes that found no target. `None` without the agent.
     pub missing_probes: Option<Vec<String>>,
     /// The version of Java.

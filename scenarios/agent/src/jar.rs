@@ -19,7 +19,7 @@ macro_rules! sources {
 
 const SOURCES: &[(&str, &str)] = sources!(
     "Agent" "Changes" "CoordinatorProbes" "Coverage" "Deadlocks" "Delays" "Fields" "Hooks" "Line" "LogProbes"
-    "Monitors" "Probe" "Probes" "ReplicaProbes" "Sites" "World"
+    "Monitors" "Mutants" "Probe" "Probes" "ReplicaProbes" "Sites" "Switch" "Visits" "World"
 );
 
 /// Its manifest has this name too.

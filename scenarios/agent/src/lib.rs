@@ -10,6 +10,12 @@
 //! delayed, the checker sets it no deadlines, and accepts responses that are stale by up to eight maximum delays.
 //! docs/APPLICATION-REFERENCE.md describes the scenario steps.
 //!
+//! # Mutants
+//!
+//! With `--mutant`, the agent puts a switch at each conditional jump of Kafka's core classes, and at each call whose
+//! result is unused. A node reads which switch is set after its warm-up, so all mutants share one JVM snapshot. The
+//! other switches report the sides that a run takes. A thread that passes too many switches without waiting ends the run.
+//!
 //! # Probes
 //!
 //! A probe reports state that exists only in the memory of an Apache Kafka node. The checker receives these reports in

@@ -18,7 +18,7 @@ const MAX_CHANGED_PLACES: usize = 20_000;
 const NEAREST: usize = 3;
 
 /// The output of one of the agent's programs. `key` stands for all that decides it, apart from the agent and these jars.
-fn lines_of(
+pub(super) fn lines_of(
     java: &Java,
     [jar, class_path, hash]: [&str; 3],
     arguments: &[&str],
@@ -45,6 +45,7 @@ pub(super) fn prepare(jar: &Path, java: &Java, jars: &Jars, older: Option<&Jars>
     if agent.changed_places.len() > MAX_CHANGED_PLACES {
         eprintln!("note: more than {MAX_CHANGED_PLACES} lines and branches have changed, so only methods are watched");
         agent.changed_places.clear();
+        agent.removed_places.clear();
         agent.near_changes.clear();
     }
     if agent.changed_methods.take_if(|all| all.len() > MAX_CHANGED_METHODS).is_some() {
@@ -63,9 +64,10 @@ fn add_changes(agent: &mut Agent, lines: &[String]) {
     for line in lines {
         match line.split('\t').collect::<Vec<_>>()[..] {
             ["method", name] => methods.push(name.to_owned()),
-            ["place", point, file, line, condition] => {
+            [kind @ ("place" | "removed"), point, file, line, condition] => {
                 let place = Place { file: file.to_owned(), line: number(line), condition: number(condition) };
-                agent.changed_places.push((point.to_owned(), place));
+                let places = if kind == "place" { &mut agent.changed_places } else { &mut agent.removed_places };
+                places.push((point.to_owned(), place));
             }
             ["near", hash, weight] => agent.near_changes.push((number(hash), number(weight))),
             ["differs"] => agent.is_unchanged = false,
@@ -93,6 +95,16 @@ fn missing_site(site: &str, all: &BTreeSet<String>) -> String {
 }
 
 impl Apache {
+    /// The file and the line of a visit that Visits.java has reported. `None` for the mere call of a changed method.
+    pub(super) fn changed_line(&self, number: &str) -> Option<String> {
+        let Ok(number) = number.parse::<usize>() else {
+            return Some(self.tuning.mutant.as_ref()?.rsplitn(3, ':').last()?.to_owned());
+        };
+        let agent = self.agent.as_ref()?;
+        let (_, place) = agent.changed_places.get(number.checked_sub(agent.changed_methods.as_ref()?.len())?)?;
+        Some(format!("{}:{}", place.file, place.line))
+    }
+
     /// The first of these sites that no version of a run has, with the reason.
     pub(super) fn unknown_site<'a>(&self, sites: &'a [String]) -> Option<(&'a String, String)> {
         let first = sites.first()?;

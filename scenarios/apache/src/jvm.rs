@@ -3,7 +3,7 @@
 use super::Apache;
 use super::ROOT_LOGGER;
 use broker_types::lean::{LeanCollect, LeanMap};
-use scenarios_file::Tuning;
+use scenarios_file::{Scenario, Tuning};
 use sim_guest::Program;
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -91,6 +91,13 @@ pub fn settings(properties: impl IntoIterator<Item = (String, String)>) -> Vec<u
     properties_file(&defaults.chain(properties).lean_collect()).into()
 }
 
+/// What the agent reads after the warm-up. Agent.java has the keys.
+pub(crate) fn run_properties(kafka: &Apache, scenario: &Scenario) -> (String, Vec<u8>) {
+    let mutant = kafka.removed_side.map(|side| ("removed-side".to_owned(), side.to_string()));
+    let visits = scenario.awaits_changed_line().then(|| ("visits".to_owned(), true.to_string()));
+    ("run.properties".to_owned(), properties_file(&mutant.into_iter().chain(visits).lean_collect()).into())
+}
+
 /// `files` are in its working folder, which is also on the class path.
 pub(crate) fn program(kafka: &Apache, class: &str, host: (String, Ipv4Addr), files: Vec<(String, Vec<u8>)>) -> Program {
     let logging = ["log4j2.properties", "log4j.properties"]
@@ -99,8 +106,10 @@ pub(crate) fn program(kafka: &Apache, class: &str, host: (String, Ipv4Addr), fil
         .zip(logging(&kafka.tuning).map(Vec::from));
     let class_path = kafka.shown_class_path().map(|(shown, _)| shown).chain([".".to_owned(), kafka.shown(WARM_UP)]);
     let arguments = ["-cp", &Vec::from_iter(class_path).join(":"), class, SETTINGS];
-    let agent =
-        kafka.agent.as_ref().map(|agent| format!("-javaagent:{}=node,{}", kafka.shown(AGENT), agent.probes.join(",")));
+    let agent = kafka.agent.as_ref().map(|agent| {
+        let switches = if agent.has_switches { ",mutants" } else { "" };
+        format!("-javaagent:{}=node,{}{switches}", kafka.shown(AGENT), agent.probes.join(","))
+    });
     let changed = kafka.agent.iter().map(|agent| {
         let places = agent.changed_places.iter().map(|(point, _)| point);
         let points = agent.changed_methods.iter().flatten().chain(places).map(String::as_str);

@@ -16,6 +16,7 @@ pub mod jvm;
 mod known;
 mod log;
 mod mounts;
+mod mutants;
 mod node;
 mod settings;
 mod software;
@@ -25,6 +26,7 @@ mod warm;
 
 pub use jars::Unavailable;
 pub use known::{known_bugs, listed_bugs};
+pub use mutants::Mutant;
 pub use software::ApacheNodes;
 pub use supported::{MAX_NODES, NODE_BYTES};
 
@@ -103,13 +105,20 @@ impl Apache {
 
         let defaults = inspect::defaults(java, &jars)?;
         let older = tuning.changes_since.as_deref().filter(|_| is_tested).or(patches.first().map(|_| given));
-        let older = older.map(|older| jars::Jars::find(older, &classes::Classes::default())).transpose()?;
-        let agent = (!tuning.no_agent)
-            .then(|| agent::prepare(scenarios_agent::jar()?, java, &jars, older.as_ref()))
+        let other = match (&tuning.tested, is_tested) {
+            (Some((tested, patches)), true) => Some(jars::Jars::find(tested, &classes::Classes::of_patches(patches)?)?),
+            _ => older.map(|older| jars::Jars::find(older, &classes::Classes::default())).transpose()?,
+        };
+        let mut agent = (!tuning.no_agent)
+            .then(|| agent::prepare(scenarios_agent::jar()?, java, &jars, other.as_ref()))
             .transpose()?;
+        if let Some(agent) = agent.as_mut().filter(|_agent| is_tested && tuning.mutant.is_some()) {
+            agent.has_switches = true;
+            agent.is_unchanged = false;
+        }
 
         let jars::Jars { version, class_path, hash, patched_classes } = jars;
-        Ok(Apache(Arc::new(Installation {
+        let kafka = Apache(Arc::new(Installation {
             given: given.to_owned(),
             tuning: tuning.clone(),
             patched_classes,
@@ -122,7 +131,9 @@ impl Apache {
             defaults,
             image: None,
             agent,
-        })))
+            removed_side: None,
+        }));
+        Ok(if is_tested { kafka.with_named_mutant()? } else { kafka })
     }
 
     /// Lets its nodes start from a warm JVM, or says why they cannot.

@@ -40,6 +40,8 @@ pub(super) struct Output {
     /// The numbers of the changed methods and places that they have run.
     pub(super) executed: BTreeSet<usize>,
     pub(super) branches: BTreeSet<u32>,
+    /// See [`super::Mutant::side`].
+    pub(super) sides: BTreeSet<u32>,
     /// How often each node has sent or written something.
     pub(super) writes: BTreeMap<NodeId, u64>,
 }
@@ -49,8 +51,12 @@ impl Output {
     pub(super) fn flood_at_boot(&self) -> Option<String> {
         let floods = |node| self.writes.get(node).is_some_and(|count| *count > MAX_WRITES_AT_BOOT);
         let (_, node, thread) = self.logs.busy_threads.iter().find(|(_, node, _)| floods(node))?;
-        Some(format!("the thread {thread} of {} was in a busy loop, so the run was stopped", node_name(*node)))
+        Some(busy_loop(thread, *node))
     }
+}
+
+fn busy_loop(thread: &str, node: NodeId) -> String {
+    format!("the thread {thread} of {} was in a busy loop, so the run was stopped", node_name(node))
 }
 
 pub(super) struct Node<'a> {
@@ -62,6 +68,7 @@ pub(super) struct Node<'a> {
 
 struct Process<'a> {
     node: &'a Node<'a>,
+    kafka: &'a Apache,
     /// `None` once it was asked to stop.
     stopping: Option<oneshot::Receiver<()>>,
     /// The output since the end of the last line.
@@ -124,7 +131,10 @@ impl Node<'_> {
                 kafka,
                 "kafka.Kafka",
                 named(&self.start.node),
-                vec![(jvm::SETTINGS.to_owned(), jvm::settings(properties))],
+                vec![
+                    (jvm::SETTINGS.to_owned(), jvm::settings(properties)),
+                    jvm::run_properties(kafka, &self.start.scenario),
+                ],
             )
         }
     }
@@ -137,7 +147,8 @@ impl Node<'_> {
         self.format(kafka, cluster_id, properties["process.roles"].contains("controller"), &directories);
 
         let agent = AgentLink::new(self.start.host(), node_name(self.start.node));
-        let mut process = Process { node: self, agent, stopping: Some(self.start.accept_shutdown()), line: Vec::new() };
+        let mut process =
+            Process { node: self, kafka, agent, stopping: Some(self.start.accept_shutdown()), line: Vec::new() };
         let store = properties.get("rsm.config.dir").map(Into::into);
         let (env, mut program) = (self.start.env.clone(), self.program(kafka, properties, &directories));
         program.empty_folders.extend(store);
@@ -212,6 +223,11 @@ impl sim_guest::Host for Process<'_> {
         match line.split_once('\t') {
             Some(("ran", method)) => self.node.output().executed.extend(method.parse::<usize>()),
             Some(("branch", hash)) => self.node.output().branches.extend(hash.parse::<u32>()),
+            Some(("side", side)) => self.node.output().sides.extend(side.parse::<u32>()),
+            Some(("visit", number)) => {
+                self.kafka.changed_line(number).into_iter().for_each(|place| start.ran_changed_line(place));
+            }
+            Some(("spins", thread)) => start.shared.give_up(busy_loop(thread, start.node)),
             Some(("broken", why)) => {
                 let (node, why) = (node_name(start.node), why.replace('\t', ": "));
                 start.shared.give_up(format!("the Java agent of {node} has failed at {why:.300}; try --no-agent"));

@@ -13,9 +13,11 @@ use scenarios_runner::cluster::failures::Failure;
 use scenarios_runner::cluster::{Behavior, Layout, NodeSoftware, NodeStart};
 use scenarios_runner::logs;
 use scenarios_runner::run::NOT_REPEATABLE;
+use scenarios_runner::time_limits::millis;
 use sim_guest::SharedFolder;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// Our broker is stricter than Apache Kafka in these.
 const OUR_OWN_RULES: &[Rule] = &[
@@ -40,6 +42,9 @@ const OUR_OWN_RULES: &[Rule] = &[
     Rule::CoordinatorAwaitsItsLog,
     Rule::FencingAwaitsItsLog,
 ];
+
+/// The messages and syncs that follow each other until the topics and the coordinators are ready.
+const BOOT_ROUNDS: u32 = 100;
 
 #[derive(Clone)]
 pub struct ApacheNodes {
@@ -124,6 +129,21 @@ impl NodeSoftware for ApacheNodes {
         self.kafka.raised_features()
     }
 
+    /// Idle nodes of Apache Kafka cost almost as much as busy ones.
+    fn boot_time(&self, scenario: &Scenario) -> Option<Duration> {
+        let network = &scenario.network;
+        let is_fast = network.loss.ppm == 0 && network.bandwidth.is_none() && scenario.disk.bandwidth.is_none();
+        if !is_fast || scenario.cluster.has_store() || scenario.share_groups().next().is_some() {
+            return None;
+        }
+
+        let time = |key, default| Duration::from_millis(millis(scenario, key, default));
+        let has_election = scenario.cluster.controller_ids().count() > 1;
+        let election = time("controller.quorum.election.timeout.ms", 1000) * 3 * u32::from(has_election);
+        let round = network.latency.max.0 + scenario.disk.sync_latency.max.0;
+        Some(Duration::from_secs(1) + election + round * BOOT_ROUNDS)
+    }
+
     fn run(self: Arc<Self>, start: NodeStart) -> Task {
         Box::pin(async move {
             self.output().logs.starts.push((start.situation().at, start.node, self.is_upgrade));
@@ -150,6 +170,7 @@ impl NodeSoftware for ApacheNodes {
         let mut logs = self.kafka.describe(std::mem::take(&mut self.output().logs));
         logs.changes = self.kafka.changes().map(|changes| changes.after(&self.output().executed));
         logs.branches = std::mem::take(&mut self.output().branches).into_iter().collect();
+        logs.sides = std::mem::take(&mut self.output().sides).into_iter().collect();
         report.timeline.application.extend(logs.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
         let remarks = logs.remarks(scenarios_runner::cluster::node_name);
         report.timeline.application.extend(remarks);

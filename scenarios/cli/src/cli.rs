@@ -5,11 +5,13 @@ pub(crate) mod cures;
 mod goal;
 mod guests;
 mod help;
+mod mutants;
 mod outside;
 mod replay;
 mod tuning;
 mod uses;
 
+pub use mutants::MutantsArgs;
 pub(crate) use replay::LookArgs;
 pub use replay::PackArgs;
 
@@ -157,6 +159,10 @@ pub enum Command {
     ///
     /// The suite is a fixed set of scenarios, and --campaign selects their seeds. Stops at the first new failure.
     Verify(VerifyArgs),
+    /// Lists the branches of Apache Kafka that no scenario takes, and the mutants that no check detects.
+    ///
+    /// A mutant forces one condition, or skips one call. Exits with 0 however many mutants survive.
+    Mutants(MutantsArgs),
     /// Runs the seeds that a campaign sends to it.
     #[command(hide = true)]
     Worker,
@@ -672,6 +678,9 @@ pub struct SettingArgs {
     /// --baseline.
     #[arg(long)]
     pub(crate) run_to_end: bool,
+    /// Crashes the node that has the N-th `changed-line` event, for one second. Can be repeated.
+    #[arg(long, value_name = "N", requires = "kafka", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub(crate) crash_at_change: Vec<u32>,
     #[command(flatten)]
     pub(crate) broker: BrokerArgs,
 }

@@ -3,6 +3,8 @@
 /// Stands for `consume` with a group.
 pub(super) const MEMBERS: &str = "group";
 pub(super) const TRANSACTIONAL: [&str; 3] = ["consume-transform-produce", "transfer", "list-append"];
+const PRODUCERS: [&str; 4] = ["produce", TRANSACTIONAL[0], TRANSACTIONAL[1], TRANSACTIONAL[2]];
+const CONSUMERS: [&str; 4] = ["consume", TRANSACTIONAL[0], TRANSACTIONAL[1], TRANSACTIONAL[2]];
 
 pub(super) const STRATEGY: &str = "partition.assignment.strategy";
 
@@ -10,26 +12,26 @@ pub(super) const STRATEGY: &str = "partition.assignment.strategy";
 pub(super) const KEYS: [(&str, &[&str], &str); 24] = [
     ("acks", &["produce"], "acks"),
     ("enable.idempotence", &["produce"], "idempotence"),
-    ("linger.ms", &["produce"], "linger"),
-    ("max.in.flight.requests.per.connection", &["produce"], "max-in-flight"),
+    ("linger.ms", &PRODUCERS, "linger"),
+    ("max.in.flight.requests.per.connection", &PRODUCERS, "max-in-flight"),
     ("request.timeout.ms", &["produce"], "request-timeout"),
     ("delivery.timeout.ms", &["produce"], "delivery-timeout"),
-    ("batch.size", &["produce"], "batch-bytes"),
+    ("batch.size", &PRODUCERS, "batch-bytes"),
     ("metadata.max.age.ms", &["produce"], "metadata-max-age"),
     ("retries", &["produce"], "retries"),
     ("auto.offset.reset", &["consume"], "auto-offset-reset"),
     ("isolation.level", &["consume"], "isolation"),
-    ("client.rack", &["consume"], "rack"),
-    ("fetch.min.bytes", &["consume"], "fetch-min-bytes"),
-    ("fetch.max.wait.ms", &["consume"], "fetch-max-wait"),
-    ("max.partition.fetch.bytes", &["consume"], "max-partition-fetch-bytes"),
+    ("client.rack", &CONSUMERS, "rack"),
+    ("fetch.min.bytes", &CONSUMERS, "fetch-min-bytes"),
+    ("fetch.max.wait.ms", &CONSUMERS, "fetch-max-wait"),
+    ("max.partition.fetch.bytes", &CONSUMERS, "max-partition-fetch-bytes"),
     ("max.poll.records", &["consume"], "max-poll-records"),
     ("max.poll.interval.ms", &[MEMBERS, TRANSACTIONAL[0]], "max-poll-interval"),
     ("session.timeout.ms", &[MEMBERS, TRANSACTIONAL[0]], "session-timeout"),
-    ("heartbeat.interval.ms", &[MEMBERS], "heartbeat-interval"),
+    ("heartbeat.interval.ms", &[MEMBERS, TRANSACTIONAL[0]], "heartbeat-interval"),
     ("enable.auto.commit", &[MEMBERS], "commit"),
     ("group.protocol", &[MEMBERS, TRANSACTIONAL[0]], "protocol"),
-    (STRATEGY, &[MEMBERS], "assignor"),
+    (STRATEGY, &[MEMBERS, TRANSACTIONAL[0]], "assignor"),
     ("transaction.timeout.ms", &TRANSACTIONAL, "timeout"),
     ("share.record.lock.duration.ms", &["share-consume"], "lock"),
 ];

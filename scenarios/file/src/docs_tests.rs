@@ -125,6 +125,9 @@ fn events() -> String {
             EventKind::Request => "A request of your application is about to reach its broker".to_owned(),
             EventKind::Response => "A response is about to reach your application".to_owned(),
             EventKind::Message => "A message of one service is about to reach another service".to_owned(),
+            EventKind::ChangedLine => "With `--patch` or `--mutant`: 3 ms ago, a node ran changed code. Each line and \
+                each side of a condition counts at most once per second and node"
+                .to_owned(),
             EventKind::Disk(None) => "Any of the following disk events".to_owned(),
             EventKind::Disk(Some(point)) => {
                 let (.., when) = DISK_POINTS.iter().find(|row| row.0 == point).expect("a row for each point");

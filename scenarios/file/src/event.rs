@@ -29,7 +29,8 @@ pub struct Event {
     #[serde(skip_serializing_if = "Api::is_any")]
     #[schemars(default = "Api::any")]
     pub api: Api,
-    /// With a disk event: matches only paths that contain this text.
+    /// With a disk event: matches only paths that contain this text. With `changed-line`: the same for the source file and
+    /// its line, such as `Partition.scala:912`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
     /// With `message`: matches only messages from this service or host.
@@ -44,6 +45,12 @@ pub struct Event {
 }
 
 impl Event {
+    /// Counts the events of this kind anywhere.
+    #[doc(hidden)]
+    pub fn nth(event: EventKind, nth: u32) -> Self {
+        Event { event, node: None, partition: None, api: Api::any(), file: None, from: None, to: None, nth }
+    }
+
     pub(super) fn read(body: &mut Body<'_, '_>) -> Option<Self> {
         let event =
             body.fields.need("event", "name a coverage point or an observation: `event = \"transaction-marker\"`");
@@ -63,16 +70,19 @@ impl Event {
         let [file, from, to] = ["file", "from", "to"].map(|key| body.name(key));
         let own = match event? {
             EventKind::Request | EventKind::Response => ["api", "node"],
-            EventKind::Disk(_) => ["file", "node"],
+            EventKind::Disk(_) | EventKind::ChangedLine => ["file", "node"],
             EventKind::Message => ["from", "to"],
             _ => ["partition", "node"],
         };
-        let of_partition =
-            if own[0] != "file" { "a request can have several partitions" } else { "write `file = \"orders-0/\"`" };
+        let of_partition = match event? {
+            EventKind::Disk(_) => "write `file = \"orders-0/\"`",
+            EventKind::ChangedLine => "a line of code has no partition",
+            _ => "a request can have several partitions",
+        };
         for (key, help) in [
             ("partition", of_partition),
             ("api", "only `request` and `response` have an API"),
-            ("file", "only the events of a disk have a file"),
+            ("file", "only `changed-line` and the events of a disk have a file"),
             ("from", "only a `message` has a sender"),
             ("to", "only a `message` has a receiver"),
             ("node", "a `message` has `from` and `to`"),
@@ -100,6 +110,8 @@ pub enum EventKind {
     Disk(Option<DiskPoint>),
     /// Bytes of one service are about to reach another.
     Message,
+    /// A node of Apache Kafka has run a line that a patch or a mutant changes.
+    ChangedLine,
 }
 
 /// The points of a disk, with their names in files and in reports.
@@ -126,6 +138,7 @@ impl EventKind {
             .chain(observations)
             .chain([EventKind::Request, EventKind::Response, EventKind::Message, EventKind::Disk(None)])
             .chain(DISK_POINTS.map(|(point, ..)| EventKind::Disk(Some(point))))
+            .chain([EventKind::ChangedLine])
     }
 
     /// Whether a step that waits for this kind counts an event.
@@ -149,6 +162,7 @@ impl fmt::Display for EventKind {
             EventKind::Request => f.write_str("request"),
             EventKind::Message => f.write_str("message"),
             EventKind::Response => f.write_str("response"),
+            EventKind::ChangedLine => f.write_str("changed-line"),
             EventKind::Observation(name) => name.char_indices().try_for_each(|(at, letter)| {
                 let hyphen = if at > 0 && letter.is_ascii_uppercase() { "-" } else { "" };
                 write!(f, "{hyphen}{}", letter.to_ascii_lowercase())

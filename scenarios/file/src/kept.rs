@@ -11,21 +11,26 @@ macro_rules! kept {
 
 const KEPT: [Folder; 5] = [
     kept!("dense":
-        "dense-classic-group" "dense-combined-nodes" "dense-compaction" "dense-consumer-group"
-        "dense-controller-hands-over" "dense-controller-stays-down" "dense-controllers-fail"
-        "dense-coordinator-before-markers" "dense-coordinators-stay-down" "dense-copiers-rebalance"
-        "dense-deposed-coordinator" "dense-diverging-logs" "dense-empty-replica" "dense-expired-transactions"
-        "dense-fenced-follower" "dense-followers-cut-off" "dense-fresh-snapshot" "dense-group-coordinator-fails"
-        "dense-isr-changes" "dense-last-replica" "dense-late-fencing" "dense-late-high-watermark"
-        "dense-late-requests" "dense-leader-crashes" "dense-leader-misses-metadata" "dense-leader-stays-down"
-        "dense-leaders-cut-off" "dense-leaders-pause" "dense-log-directories" "dense-lost-answers"
-        "dense-markers-in-outage" "dense-minimum-changes" "dense-offsets-coordinator-fails"
-        "dense-open-transactions-restart" "dense-pending-offsets" "dense-preferred-leaders"
-        "dense-producer-stays-down" "dense-queries" "dense-reassignments" "dense-recovery" "dense-repeated-batches"
-        "dense-repeated-markers" "dense-retention" "dense-rolling-restart" "dense-share-group"
-        "dense-shutdown-in-outage" "dense-snapshots" "dense-static-members" "dense-tiered-storage"
-        "dense-transaction-upgrade" "dense-unclean-election" "dense-uncommitted-tail" "dense-voters-change"
-        "dense-zombie-producers"
+        "dense-broker-removed" "dense-classic-group" "dense-combined-nodes" "dense-compacted-transactions"
+        "dense-compaction" "dense-consumer-group" "dense-controller-hands-over" "dense-controller-stays-down"
+        "dense-controllers-fail" "dense-coordinator-before-markers" "dense-coordinators-cannot-write"
+        "dense-coordinators-stay-down" "dense-copiers-rebalance" "dense-deposed-coordinator" "dense-diverging-logs"
+        "dense-empty-replica" "dense-expired-ids" "dense-expired-transactions" "dense-fenced-follower"
+        "dense-follower-reads" "dense-followers-cut-off" "dense-fresh-snapshot" "dense-group-coordinator-fails"
+        "dense-group-migration" "dense-interrupted-moves" "dense-isr-changes" "dense-last-replica" "dense-late-fencing"
+        "dense-late-high-watermark" "dense-late-requests" "dense-late-syncs" "dense-leader-crashes"
+        "dense-leader-misses-metadata" "dense-leader-stays-down" "dense-leaders-cut-off" "dense-leaders-pause"
+        "dense-log-directories" "dense-lost-answers" "dense-markers-in-outage" "dense-minimum-changes"
+        "dense-no-eligible-leaders" "dense-offsets-coordinator-fails" "dense-old-coordinator-cannot-write"
+        "dense-open-transactions-restart" "dense-pattern-group" "dense-pending-offsets" "dense-preferred-leaders"
+        "dense-producer-stays-down" "dense-queries" "dense-quick-storm" "dense-reassignments" "dense-recovery"
+        "dense-recreated-topic" "dense-repeated-batches" "dense-repeated-markers" "dense-requests-on-slow-links"
+        "dense-requests-to-full-groups" "dense-retention" "dense-rolling-restart" "dense-share-group"
+        "dense-share-topic-changes" "dense-shutdown-in-outage" "dense-size-retention" "dense-slow-markers"
+        "dense-slow-markers-old-clients" "dense-small-cleaner" "dense-snapshot-fetch" "dense-snapshots"
+        "dense-split-votes" "dense-static-members" "dense-streams-group" "dense-tiered-queries" "dense-tiered-storage"
+        "dense-transaction-upgrade" "dense-unclean-election" "dense-uncommitted-tail" "dense-unusual-requests"
+        "dense-voters-change" "dense-voters-change-in-outage" "dense-zombie-producers"
     ),
     kept!("guards":
         "guard-absent-static-member" "guard-alternating-leaders" "guard-any-bytes" "guard-cancelled-move"
@@ -52,7 +57,8 @@ const KEPT: [Folder; 5] = [
         "draw-12" "draw-13" "draw-14" "draw-15" "draw-16" "draw-17" "draw-18" "draw-19" "draw-20" "draw-21" "draw-22"
         "draw-23" "draw-24" "draw-25" "draw-26" "draw-27" "draw-28" "draw-29" "draw-30" "draw-31" "draw-32" "draw-33"
         "draw-34" "draw-35" "draw-36" "draw-37" "draw-38" "draw-39" "draw-40" "draw-41" "draw-42" "draw-43" "draw-44"
-        "draw-45" "draw-46" "draw-47" "draw-48" "draw-49" "draw-50"
+        "draw-45" "draw-46" "draw-47" "draw-48" "draw-49" "draw-50" "draw-51" "draw-52" "draw-53" "draw-54" "draw-55"
+        "draw-56" "draw-57" "draw-58" "draw-59" "draw-60"
     ),
 ];
 

@@ -178,15 +178,7 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
             Some(range)
         }),
         linger: fields.or("linger", defaults.linger, Value::parse),
-        compression: fields.or("compression", defaults.compression, |value| {
-            value.choice(&[
-                ("none", Compression::None),
-                ("gzip", Compression::Gzip),
-                ("snappy", Compression::Snappy),
-                ("lz4", Compression::Lz4),
-                ("zstd", Compression::Zstd),
-            ])
-        }),
+        compression: fields.or("compression", defaults.compression, read_compression),
         max_in_flight: fields.or("max-in-flight", defaults.max_in_flight, |value| {
             let most: u32 = value.integer(1..=100)?;
             if idempotence && most > 5 {
@@ -220,6 +212,40 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
     }
     fields.finish();
     Some(Produce { topic: topic?, ..produce })
+}
+
+fn read_compression(value: &Value<'_>) -> Option<Compression> {
+    value.choice(&[
+        ("none", Compression::None),
+        ("gzip", Compression::Gzip),
+        ("snappy", Compression::Snappy),
+        ("lz4", Compression::Lz4),
+        ("zstd", Compression::Zstd),
+    ])
+}
+
+fn read_heartbeat_interval(
+    fields: &mut Fields<'_>,
+    protocol: GroupProtocol,
+    session_timeout: SimDuration,
+) -> Option<SimDuration> {
+    let value = fields.get("heartbeat-interval")?;
+    if protocol.keyword().is_some() {
+        value.contradicts("with this protocol, the brokers set the interval", "remove `heartbeat-interval`");
+    }
+    read_time(&value, 10..=(session_timeout.0.as_millis() as u64 / 2).max(10))
+}
+
+fn read_assignor(fields: &mut Fields<'_>, protocol: GroupProtocol) -> Option<GroupAssignor> {
+    let value = fields.get("assignor")?;
+    if protocol == GroupProtocol::Cooperative {
+        value.contradicts("the protocol `cooperative` has only one assignor", "remove `assignor`");
+    }
+    value.choice(&[("range", GroupAssignor::Range), ("uniform", GroupAssignor::Uniform)])
+}
+
+fn read_subscription(value: &Value<'_>) -> Option<Subscription> {
+    value.choice(&[("names", Subscription::Names), ("pattern", Subscription::Pattern)])
 }
 
 /// The fields of `consume` that need a `group`.
@@ -256,12 +282,7 @@ fn read_membership<'a>(
         }),
         static_members: fields.or("static-members", defaults.static_members, Value::boolean),
         session_timeout,
-        heartbeat_interval: fields.get("heartbeat-interval").and_then(|value| {
-            if protocol.keyword().is_some() {
-                value.contradicts("with this protocol, the brokers set the interval", "remove `heartbeat-interval`");
-            }
-            read_time(&value, 10..=(session_timeout.0.as_millis() as u64 / 2).max(10))
-        }),
+        heartbeat_interval: read_heartbeat_interval(fields, protocol, session_timeout),
         threads: fields.get("threads").and_then(|value| {
             if protocol != GroupProtocol::Streams {
                 value.contradicts("only the protocol `streams` has processes", "remove `threads`");
@@ -269,15 +290,8 @@ fn read_membership<'a>(
             value.integer(1..=1000)
         }),
         max_poll_interval: fields.or("max-poll-interval", defaults.max_poll_interval, Value::parse),
-        assignor: fields.get("assignor").and_then(|value| {
-            if protocol == GroupProtocol::Cooperative {
-                value.contradicts("the protocol `cooperative` has only one assignor", "remove `assignor`");
-            }
-            value.choice(&[("range", GroupAssignor::Range), ("uniform", GroupAssignor::Uniform)])
-        }),
-        subscription: fields.or("subscription", defaults.subscription, |value| {
-            value.choice(&[("names", Subscription::Names), ("pattern", Subscription::Pattern)])
-        }),
+        assignor: read_assignor(fields, protocol),
+        subscription: fields.or("subscription", defaults.subscription, read_subscription),
         revoke_delay: fields.or("revoke-delay", defaults.revoke_delay, Value::parse),
         group: defaults.group,
     })

@@ -7,6 +7,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 pub const METADATA_VERSION: &str = "metadata.version";
+/// With this value of `--mutant`, Kafka has the switches of all mutants, but none is on.
+pub const NO_MUTANT: &str = "none";
 
 /// The broker that the nodes of a scenario begin with. The default is ours.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -36,6 +38,9 @@ pub struct Installation {
     /// A warm JVM that the nodes go on from. Without it, each start is that of a new JVM.
     pub image: Option<PathBuf>,
     pub agent: Option<Agent>,
+    /// The agent's number for what `--mutant` removes.
+    #[serde(default)]
+    pub removed_side: Option<u32>,
     /// That of `--upgrade-to`. It gets the patches.
     pub upgrade: Option<Arc<Installation>>,
 }
@@ -51,6 +56,10 @@ pub struct Agent {
     pub changed_methods: Option<Vec<String>>,
     /// Their changed lines and branches, each with the agent's name for it.
     pub changed_places: Vec<(String, Place)>,
+    /// The same for both sides of each condition that only the older code has.
+    pub removed_places: Vec<(String, Place)>,
+    /// Its core classes get the switches of mutants.
+    pub has_switches: bool,
     /// The hashes of the branches of the older code in those methods, each with a weight.
     pub near_changes: Vec<(u32, u32)>,
     /// All bytecode and all resources are those of the older code.
@@ -83,6 +92,12 @@ pub struct Tuning {
     /// The agent reports each branch that a node reaches.
     #[serde(default)]
     pub record_branches: bool,
+    /// The value of `--mutant`.
+    #[serde(default)]
+    pub mutant: Option<String>,
+    /// Only for a baseline: the tested version and its patches. The baseline watches the lines in which it differs.
+    #[serde(default)]
+    pub tested: Option<(String, Vec<String>)>,
     pub jvm_options: Vec<String>,
     /// Each logger with its level.
     pub log_levels: Vec<(String, String)>,
@@ -146,12 +161,23 @@ impl Software {
             )
         };
         let upgrade = first.upgrade.iter().map(|newer| format!("and then {}", jars(newer)));
-        [vec![jars(first)], upgrade.collect(), first.tuning.jvm_flags()].concat().join(" ")
+        [vec![jars(first)], upgrade.collect(), first.tuning.mutant_flags(), first.tuning.jvm_flags()].concat().join(" ")
     }
 
     #[doc(hidden)]
     pub fn has_agent(&self) -> bool {
         self.apache.as_ref().is_some_and(|kafka| kafka.agent.is_some())
+    }
+
+    #[doc(hidden)]
+    pub fn has_mutant(&self) -> bool {
+        self.apache.as_ref().is_some_and(|kafka| kafka.tuning.mutant.as_ref().is_some_and(|name| name != NO_MUTANT))
+    }
+
+    /// Whether the agent can report the event `changed-line`.
+    #[doc(hidden)]
+    pub fn watches_changes(&self) -> bool {
+        self.apache.as_ref().is_some_and(|kafka| kafka.tuning.mutant.is_some() || kafka.changed_methods().is_some())
     }
 
     #[doc(hidden)]
@@ -171,7 +197,11 @@ impl Tuning {
             .filter(|_| !self.no_agent)
             .flat_map(|given| ["--changes-since".to_owned(), as_value(given)]);
         let branches = self.record_branches.then(|| "--record-branches".to_owned());
-        upgrade.chain(patches).chain(older).chain(branches).chain(self.jvm_flags()).collect()
+        upgrade.chain(patches).chain(older).chain(branches).chain(self.mutant_flags()).chain(self.jvm_flags()).collect()
+    }
+
+    fn mutant_flags(&self) -> Vec<String> {
+        self.mutant.iter().flat_map(|name| ["--mutant".to_owned(), name.clone()]).collect()
     }
 
     /// The same without the upgrade and the patches, which the hashes of the jars cover wherever they are.

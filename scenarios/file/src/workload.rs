@@ -1,10 +1,12 @@
 //! What the clients of a scenario do.
 
+mod batching;
 mod fetching;
 mod share;
 mod transactional;
 
-pub use fetching::{AutoOffsetReset, Fetching};
+pub use batching::Batching;
+pub use fetching::{AutoOffsetReset, FetchRequests, Fetching};
 pub use share::ShareConsume;
 pub use transactional::{ListAppend, Transactional, Transfer, Transform};
 

@@ -161,16 +161,21 @@ pub(crate) fn recovery_timers(scenario: &Scenario) -> RecoveryTimers {
     }
 }
 
-/// For a cluster that nothing disturbs. `None` if the network always does.
-pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
+/// One request, with the syncs that it can need.
+fn round(scenario: &Scenario) -> Duration {
     /// A flush after a roll: the epochs and their folder, two segments with their indexes, and the list of checksums.
     const SYNCS: u32 = 8;
-    let (network, time) = (&scenario.network, |key, default| Duration::from_millis(millis(scenario, key, default)));
     // Even a network and a disk without latency need some time for a node's own connections.
-    let round = network.latency.max.0 * 2 + scenario.disk.sync_latency.max.0 * SYNCS + Duration::from_millis(1);
+    scenario.network.latency.max.0 * 2 + scenario.disk.sync_latency.max.0 * SYNCS + Duration::from_millis(1)
+}
+
+/// Whether no timeout of a node expires without a fault, even if a broker's heartbeat is `late`.
+pub(crate) fn has_slack(scenario: &Scenario, late: Duration) -> bool {
+    let time = |key, default| Duration::from_millis(millis(scenario, key, default));
+    let round = round(scenario);
     // Each timeout, and the longest regular pause between the messages that reset it.
     let timers = [
-        (time("broker.session.timeout.ms", 9000), time("broker.heartbeat.interval.ms", 2000) + Duration::from_secs(1)),
+        (time("broker.session.timeout.ms", 9000), time("broker.heartbeat.interval.ms", 2000) + late),
         (time("controller.quorum.fetch.timeout.ms", 2000), Duration::from_millis(500)),
         (time("controller.quorum.request.timeout.ms", 2000), Duration::from_millis(500)),
         (
@@ -181,7 +186,15 @@ pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
         (time("connections.max.idle.ms", 600_000), time("broker.heartbeat.interval.ms", 2000)),
         (time("offsets.commit.timeout.ms", 5000), round),
     ];
-    let has_slack = timers.iter().all(|(timeout, pause)| *timeout > *pause + round * 4);
+    timers.iter().all(|(timeout, pause)| *timeout > *pause + round * 4)
+}
+
+/// For a cluster that nothing disturbs. `None` if the network always does.
+pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
+    let (network, time) = (&scenario.network, |key, default| Duration::from_millis(millis(scenario, key, default)));
+    let round = round(scenario);
+    // The checks of a calm cluster object to a single session that ends, so they need a margin.
+    let has_slack = has_slack(scenario, Duration::from_secs(1));
     let replicates_at_once =
         has_slack && !has_small_fetches(scenario) && millis(scenario, "replica.fetch.min.bytes", 1) <= 1;
     let retention = Duration::from_secs(millis(scenario, "offsets.retention.minutes", 10_080).saturating_mul(60));

@@ -12,7 +12,9 @@ pub mod explore;
 
 pub mod fixes;
 pub mod hunt;
+pub mod mutants;
 pub mod rerun;
 pub mod shrink;
+mod steps;
 pub mod swarm;
 pub mod verify;

@@ -19,9 +19,7 @@ use scenarios_application::outside::guests::Application;
 use scenarios_application::outside::{Finished, Outside, Recording};
 use scenarios_application::serve::{Addresses, Service, serve};
 use scenarios_application::simulated;
-use scenarios_file::{
-    Action, Api, ClientKind, Event, EventKind, NodeDown, Scenario, SimDuration, Step, Target, Trigger,
-};
+use scenarios_file::{ClientKind, Scenario};
 use scenarios_machine::Machine;
 use scenarios_runner::run::{Options, Workloads, run_with};
 use serde::{Deserialize, Serialize};
@@ -102,24 +100,13 @@ impl RunSpec {
     /// Adds a power loss at this point of the disks' work. It changes what follows, so the file's own steps, marks and conditions
     /// are no longer required.
     pub fn add_crash_point(&mut self, nth: u32) {
-        let scenario = &mut self.scenario;
-        scenario.steps.iter_mut().for_each(|step| step.required = false);
-        scenario.expect.marks.clear();
-        scenario.expect.by.clear();
-
-        let on = Event {
-            event: EventKind::Disk(None),
-            node: None,
-            partition: None,
-            api: Api::any(),
-            file: None,
-            from: None,
-            to: None,
-            nth,
-        };
-        let loss = NodeDown { node: Target::EventNode, directory: None, down: Some(SimDuration::from_secs(1)) };
-        scenario.steps.push(Step { trigger: Trigger::On(on), action: Action::PowerLoss(loss), required: true });
+        self.scenario.add_crash_point(nth);
         self.crash_point = Some(nth);
+    }
+
+    /// Adds crashes at these `changed-line` events.
+    pub fn add_crashes_at_change(&mut self, visits: &[u32]) {
+        self.settings.extend(self.scenario.add_crashes_at_change(visits));
     }
 
     /// Runs it. Of `options`, only those count that the spec does not have. In real time, `ready` is called when clients can connect.

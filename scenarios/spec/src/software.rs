@@ -21,5 +21,8 @@ pub fn refusals(choice: &Software, scenario: &Scenario) -> Vec<String> {
     if !choice.has_agent() && scenario.steps.iter().any(|step| matches!(step.action, Action::DelayThreads(_))) {
         all.push("the step `delay-threads` needs --kafka, with the Java agent".to_owned());
     }
+    if scenario.awaits_changed_line() && !choice.watches_changes() {
+        all.push("the event `changed-line` needs --kafka with --patch, --changes-since or --mutant".to_owned());
+    }
     all
 }

@@ -32,7 +32,8 @@ import org.objectweb.asm.tree.MethodNode;
  * Prints what is new in the second of two class paths. It runs outside the simulated world.
  *
  * <p>Each line has tabs between its parts: "method" and its name; "place", a point, its file, its line and its condition; "near", the
- * hash of a point of the older code and its weight; or "differs" if anything does, apart from line numbers and names of variables.
+ * hash of a point of the older code and its weight; "removed" and the parts of a place, for each side of a condition that only the
+ * older code has; or "differs" if anything does, apart from line numbers and names of variables.
  */
 public final class Changes {
     /** A condition in a changed line says this much more about a scenario than another one of its method. */
@@ -102,7 +103,8 @@ public final class Changes {
     /** Compares two copies of a class. The first is null if the class is new. */
     static List<String> between(byte[] before, byte[] after) {
         ClassNode type = read(after, 0);
-        List<MethodNode> former = before == null ? new ArrayList<>() : read(before, 0).methods;
+        ClassNode older = before == null ? new ClassNode() : read(before, 0);
+        List<MethodNode> former = older.methods;
         List<MethodNode> removed = before == null ? former : onlyIn(before, after);
         List<String> printed = new ArrayList<>();
 
@@ -115,6 +117,7 @@ public final class Changes {
             printed.add("method\t" + name);
             Line.differing(lines, oldLines).forEach(line -> addPlaces(printed, type, line));
             addNear(printed, Line.differing(oldLines, lines), OF_CHANGED_LINE);
+            addRemoved(printed, older, oldLines, lines);
             for (MethodNode other : former) {
                 // A changed value often shows only in a lambda of its method.
                 if (isAlike(method, other) || other.name.contains("$" + method.name + "$")) {
@@ -123,7 +126,31 @@ public final class Changes {
                 }
             }
         }
+        for (MethodNode method : removed) {
+            List<Line> oldLines = Line.of(nameOf(older, method), method);
+            addNear(printed, oldLines, OF_CHANGED_LINE);
+            addRemoved(printed, older, oldLines, new ArrayList<>());
+        }
         return printed;
+    }
+
+    /** In a method that has kept its number of conditions, a condition with other code was only edited. */
+    private static void addRemoved(List<String> printed, ClassNode older, List<Line> oldLines, List<Line> lines) {
+        List<String> kept = lines.stream().flatMap(line -> line.conditionTexts().stream()).collect(Collectors.toList());
+        if (kept.size() >= oldLines.stream().mapToInt(line -> line.conditions.size()).sum()) {
+            return;
+        }
+
+        List<Line> changed = Line.differing(oldLines, lines);
+        oldLines.stream().filter(line -> !changed.contains(line)).forEach(line -> line.conditionTexts().forEach(kept::remove));
+        for (Line line : changed) {
+            List<String> texts = line.conditionTexts();
+            for (int index = 0; index < texts.size(); index++) {
+                if (!kept.remove(texts.get(index))) {
+                    addSides(printed, "removed", older, line, index);
+                }
+            }
+        }
     }
 
     private static boolean isAlike(MethodNode method, MethodNode other) {
@@ -131,11 +158,20 @@ public final class Changes {
     }
 
     private static void addPlaces(List<String> printed, ClassNode type, Line line) {
-        String place = "\t" + (type.sourceFile == null ? type.name : type.sourceFile) + "\t" + line.number + "\t";
-        printed.add("place\t" + line.point() + place + 0);
-        for (int side = 0; side < 2 * line.conditions.size(); side++) {
-            printed.add("place\t" + line.side(side / 2, side % 2 == 0) + place + (side / 2 + 1));
+        printed.add("place\t" + line.point() + position(type, line) + 0);
+        for (int condition = 0; condition < line.conditions.size(); condition++) {
+            addSides(printed, "place", type, line, condition);
         }
+    }
+
+    private static void addSides(List<String> printed, String kind, ClassNode type, Line line, int condition) {
+        for (boolean jumps : new boolean[] {true, false}) {
+            printed.add(kind + "\t" + line.side(condition, jumps) + position(type, line) + (condition + 1));
+        }
+    }
+
+    private static String position(ClassNode type, Line line) {
+        return "\t" + (type.sourceFile == null ? type.name : type.sourceFile) + "\t" + line.number + "\t";
     }
 
     private static void addNear(List<String> printed, List<Line> lines, int weight) {

@@ -57,9 +57,8 @@ public final class Coverage {
 
     /** Returns whether it has changed the class. */
     static boolean insert(ClassNode type) {
-        boolean isMain = type.name.equals("kafka/Kafka") && hasRun != null && hasRun.length > 0;
         boolean isRecorded = hashes != null && !type.name.contains("/message/") && !type.name.contains("/generated/");
-        if (!isMain && !isRecorded && !CLASSES.contains(type.name)) {
+        if (!isRecorded && !CLASSES.contains(type.name)) {
             return false;
         }
 
@@ -80,9 +79,6 @@ public final class Coverage {
             }
             if (isRecorded) {
                 watchBranches(method, name, lines, point -> ~hash(point));
-            }
-            if (isMain && method.name.equals("main")) {
-                method.instructions.insert(call("forgetWarmUp", "()V"));
             }
         }
         return true;
@@ -121,13 +117,18 @@ public final class Coverage {
             code.add(new InsnNode(hasObjects ? Opcodes.ACONST_NULL : Opcodes.ICONST_0));
         }
 
-        // In the order of the opcodes.
-        String[] relations = {"=", "<>", "<", ">=", ">", "<="};
-        String relation = relations[opcode >= Opcodes.IFNULL ? opcode - Opcodes.IFNULL : (opcode - Opcodes.IFEQ) % relations.length];
+        String relation = relation(opcode);
         int[] points = "<=>".chars().map(sign -> relation.indexOf(sign) >= 0 ? jumps : stays).toArray();
         code.add(hasObjects ? call("compare", "(Ljava/lang/Object;Ljava/lang/Object;II)V", points[1], points[0])
                 : call("compare", "(IIIII)V", points));
         return code;
+    }
+
+    /** The outcomes of a comparison at which an instruction jumps. */
+    static String relation(int opcode) {
+        // In the order of the opcodes.
+        String[] relations = {"=", "<>", "<", ">=", ">", "<="};
+        return relations[opcode >= Opcodes.IFNULL ? opcode - Opcodes.IFNULL : (opcode - Opcodes.IFEQ) % relations.length];
     }
 
     private static InsnList call(String name, String descriptor, int... points) {
@@ -149,17 +150,20 @@ public final class Coverage {
 
     /** A negative number is the complement of a hash. */
     public static void enter(int point) {
-        if (point >= 0 && !hasRun[point]) {
-            hasRun[point] = true;
-            World.report("ran", point);
-        } else if (point < 0 && !hashes.get(~point)) {
+        if (point >= 0) {
+            if (!hasRun[point]) {
+                hasRun[point] = true;
+                World.report("ran", point);
+            }
+            Visits.report(point);
+        } else if (!hashes.get(~point)) {
             hashes.set(~point);
             World.report("branch", ~point);
         }
     }
 
     /** No judge has seen the warm-up. Only the initializers of classes count, because the node uses their results. */
-    public static void forgetWarmUp() {
+    static void forgetWarmUp() {
         if (hashes != null) {
             hashes.clear();
         }

@@ -75,6 +75,21 @@ final class Line {
         return method + (jumps ? "+" : "-") + (firstCondition + condition);
     }
 
+    /** The code that computes the operands of each condition. Negating a condition leaves its text as it is. */
+    List<String> conditionTexts() {
+        List<String> texts = new ArrayList<>();
+        StringBuilder text = new StringBuilder();
+        for (AbstractInsnNode step : code) {
+            if (conditions.contains(step)) {
+                texts.add(text.toString());
+                text.setLength(0);
+            } else {
+                text.append(step.getOpcode()).append(' ').append(operand(step, false)).append(';');
+            }
+        }
+        return texts;
+    }
+
     /** The lines that `others` lack. Where lines were only removed, the next one stands for them. */
     static List<Line> differing(List<Line> lines, List<Line> others) {
         // One more variable renumbers all later ones, so their numbers count only if nothing else differs.

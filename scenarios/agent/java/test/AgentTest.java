@@ -17,6 +17,7 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 import java.util.function.LongUnaryOperator;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.objectweb.asm.ClassReader;
@@ -25,6 +26,7 @@ import org.objectweb.asm.Opcodes;
 import org.objectweb.asm.Type;
 import org.objectweb.asm.tree.ClassNode;
 import org.objectweb.asm.tree.InsnNode;
+import org.objectweb.asm.tree.JumpInsnNode;
 import org.objectweb.asm.tree.LineNumberNode;
 import org.objectweb.asm.tree.MethodInsnNode;
 import org.objectweb.asm.tree.MethodNode;
@@ -58,7 +60,7 @@ class AgentTest {
     }
 
     private static LongUnaryOperator changedSample() throws Exception {
-        byte[] bytes = Agent.change(sample(method -> { }));
+        byte[] bytes = Agent.change(sample(method -> { }), false, false);
         Class<?> type = new ClassLoader(Sample.class.getClassLoader()) {
             final Class<?> defined = defineClass(null, bytes, 0, bytes.length);
         }.defined;
@@ -181,6 +183,21 @@ class AgentTest {
         Coverage.watch(points);
         changedSample().applyAsLong(1);
         assertEquals(asList(1L, 0L, 1L), asList(count("ran\t0"), count("ran\t1"), count("ran\t2")));
+    }
+
+    @Test
+    void aConditionCountsAsRemovedOnlyIfItsMethodHasFewer() throws Exception {
+        byte[] original = sample(method -> { });
+        byte[] without = sample(method -> method.instructions.set(firstJump(method), new InsnNode(Opcodes.POP)));
+        byte[] negated = sample(method -> firstJump(method).setOpcode(Opcodes.IFNE));
+        String name = Sample.class.getName() + ".applyAsLong(long)";
+        assertEquals(asList(name + "+0", name + "-0"), second("removed", Changes.between(original, without)));
+        assertEquals(asList(), second("removed", Changes.between(original, negated)));
+        assertEquals(asList(), second("removed", Changes.between(without, original)));
+    }
+
+    private static JumpInsnNode firstJump(MethodNode method) {
+        return (JumpInsnNode) Stream.of(method.instructions.toArray()).filter(step -> step instanceof JumpInsnNode).findFirst().get();
     }
 
     @Test

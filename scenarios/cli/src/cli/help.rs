@@ -7,7 +7,8 @@ use clap::{Arg, Command};
 
 /// The columns that `--help` leaves for a description.
 const LONG_WIDTH: usize = 90;
-const KAFKA: &str = "kafka upgrade-to patch baseline changes-since cold-jvm no-agent jvm-option kafka-log derive-facts";
+const KAFKA: &str = "kafka upgrade-to patch baseline changes-since mutant crash-at-change cold-jvm no-agent \
+    jvm-option kafka-log derive-facts";
 
 /// A flag has the same heading in each command. `--` stands for the application's command.
 const HEADINGS: [(&str, &str); 6] = [
@@ -20,7 +21,7 @@ const HEADINGS: [(&str, &str); 6] = [
 ];
 
 /// A command, the flags of its `-h`, and the arguments of its example. Other commands have so few flags that they show all.
-const USUAL: [(&str, &str, &str); 21] = [
+const USUAL: [(&str, &str, &str); 22] = [
     ("run", "seed out open set config kafka upgrade-to", "leader-crash --seed 42"),
     ("explore", "swarm runs time out config compare kafka", "leader-alone --compare min.insync.replicas=1,2"),
     (
@@ -30,6 +31,7 @@ const USUAL: [(&str, &str, &str); 21] = [
     ),
     ("serve", "port open set topic copies expect", "--topic orders:3"),
     ("verify", "time out kafka patch baseline", "--kafka 4.3.1 --patch fix.jar --baseline 4.3.1"),
+    ("mutants", "kafka class sample time out", "--kafka 4.3.1 --class UnifiedLog --time 30m"),
     ("replay", "bundle until kafka files exec output", "target/trial/leader-crash-000000000000002a"),
     ("shrink", "seed out set kafka", "acks-1-power-loss --seed 7"),
     ("explain", "cures runs kafka", "lost-write"),

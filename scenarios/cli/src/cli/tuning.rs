@@ -26,6 +26,10 @@ pub(crate) struct TuningArgs {
     /// Lets the agent report each branch of Apache Kafka. `verify` keeps them, to choose the scenarios for a patch.
     #[arg(long, requires = "kafka", hide = true)]
     pub(crate) record_branches: bool,
+    /// Turns on a mutant of Apache Kafka that `trial mutants` lists, such as `UnifiedLog.java:1270:1:jumps`. With
+    /// `none`, the run has the mutants' instrumentation, but no mutant.
+    #[arg(long, value_name = "NAME", requires = "kafka", conflicts_with = "no_agent")]
+    pub(crate) mutant: Option<String>,
     /// Adds an option to the JVMs of Apache Kafka, such as -Xmx512m or -ea. Can be repeated.
     #[arg(long = "jvm-option", value_name = "OPTION", requires = "kafka", allow_hyphen_values = true)]
     #[arg(value_parser = parse_jvm_option)]
@@ -36,10 +40,18 @@ pub(crate) struct TuningArgs {
 }
 
 impl From<TuningArgs> for Tuning {
-    fn from(
-        TuningArgs { upgrade_to, patches, changes_since, no_agent, record_branches, jvm_options, log_levels }: TuningArgs,
-    ) -> Self {
-        Tuning { upgrade_to, patches, changes_since, no_agent, record_branches, jvm_options, log_levels }
+    fn from(args: TuningArgs) -> Self {
+        Tuning {
+            upgrade_to: args.upgrade_to,
+            patches: args.patches,
+            changes_since: args.changes_since,
+            no_agent: args.no_agent,
+            record_branches: args.record_branches,
+            mutant: args.mutant,
+            tested: None,
+            jvm_options: args.jvm_options,
+            log_levels: args.log_levels,
+        }
     }
 }
 

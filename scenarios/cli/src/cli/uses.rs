@@ -8,7 +8,7 @@ use std::fmt::Write;
 const USES: [(&str, &[&str]); 5] = [
     ("Reproduce a failure from a seed", &["run", "replay", "pack", "shrink", "report", "diff", "export"]),
     ("Run fault injection in CI", &["explore", "merge", "hunt", "serve", "scenario"]),
-    ("Verify a broker before its release", &["verify", "torture", "check", "bugs", "doctor", "bench"]),
+    ("Verify a broker before its release", &["verify", "mutants", "torture", "check", "bugs", "doctor", "bench"]),
     ("Learn how Kafka works", &["learn", "explain"]),
     ("Set up", &["completions", "man"]),
 ];

@@ -42,8 +42,10 @@ pub(super) fn read(args: &GateArgs, tested: &BrokerArgs) -> Result<Gate, ExitCod
     let Some((baseline, first)) = args.baseline.as_ref().zip(tested.kafka.as_ref()) else { return Ok(gate) };
 
     // It takes the place of the version that would get the patches.
-    let mut tuning =
-        Tuning { patches: Vec::new(), changes_since: None, record_branches: false, ..tested.tuning.clone().into() };
+    let mut tuning: Tuning = tested.tuning.clone().into();
+    // A step at a changed line must hit both builds, or the comparison would blame the patch for that step's effects.
+    tuning.tested = Some((tuning.upgrade_to.clone().unwrap_or(first.clone()), std::mem::take(&mut tuning.patches)));
+    tuning = Tuning { changes_since: None, record_branches: false, mutant: None, ..tuning };
     let first = if tuning.upgrade_to.is_some() { first } else { baseline };
     tuning.upgrade_to = tuning.upgrade_to.map(|_| baseline.clone());
     let software = software_of(first, &tuning, tested.cold_jvm, &Default::default())

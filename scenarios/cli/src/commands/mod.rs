@@ -19,6 +19,7 @@ mod input;
 mod learn;
 mod listing;
 mod merge;
+mod mutants;
 mod pack;
 mod playground;
 mod recorded;
@@ -148,6 +149,7 @@ pub fn main(cli: Cli) -> ExitCode {
             gate::watch_changes(&args.gate, &mut args.broker);
             verify::verify(&args, &common).unwrap_or_else(|code| code)
         }
+        Command::Mutants(args) => mutants::mutants(&args, &common).unwrap_or_else(|code| code),
         Command::PlaygroundRun => playground::run(),
         Command::PlaygroundFiles { dir } => playground::write_files(&dir),
         Command::Worker => code(explore::worker()),

@@ -15,6 +15,7 @@ use std::time::Duration;
 pub(super) struct Settings {
     no_agent: bool,
     run_to_end: bool,
+    crashes_at_change: Vec<u32>,
     overrides: Overrides,
     max_memory: Bytes,
     pub(super) software: Software,
@@ -38,6 +39,7 @@ impl Settings {
             flags.extend(["--max-memory".to_owned(), limit.to_string()]);
         }
         flags.extend(args.run_to_end.then(|| "--run-to-end".to_owned()));
+        flags.extend(args.crash_at_change.iter().flat_map(|nth| ["--crash-at-change".to_owned(), nth.to_string()]));
         let software = software(&args.broker)?;
         if let Some((kafka, newer)) = Apache::of(&software).and_then(|kafka| Some((kafka.clone(), kafka.newer()?))) {
             let dropped: Vec<&str> =
@@ -52,6 +54,7 @@ impl Settings {
             flags,
             no_agent: args.broker.tuning.no_agent,
             run_to_end: args.run_to_end,
+            crashes_at_change: args.crash_at_change.clone(),
         })
     }
 
@@ -79,6 +82,7 @@ impl Settings {
     pub(super) fn apply(&self, named: &str, scenario: &mut Scenario, until: Option<Duration>) -> Result<(), ExitCode> {
         scenario.cluster.software = self.software.clone();
         scenario.run.fail_fast &= !self.run_to_end;
+        scenario.add_crashes_at_change(&self.crashes_at_change);
         if self.overrides.kept_by_swarm().is_some() && is_swarm(named) {
             // The draw has them already, exactly as in a campaign.
             self.describe(scenario);

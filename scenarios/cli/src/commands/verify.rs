@@ -83,7 +83,11 @@ fn prepare(args: &VerifyArgs) -> Result<Call, ExitCode> {
     let build = scenarios_program::version::build().map_err(try_again)?;
     let mut gate = super::gate::read(&args.gate, &broker)?;
     gate.cache = gate.baseline.as_ref().and_then(|baseline| outcomes_folder(&build, baseline));
-    let set = choose(args, &software, indexed.as_deref().map(Index::cached).unwrap_or_default())?;
+    let mut set = choose(args, &software, indexed.as_deref().map(Index::cached).unwrap_or_default())?;
+    if let Some(baseline) = gate.baseline.as_ref().filter(|_baseline| args.gate.baseline == broker.tuning.changes_since)
+    {
+        set.watch_removed_conditions(baseline);
+    }
 
     let mut plan = set.plan();
     plan.jobs = jobs_for(args.jobs, plan.scenarios.iter().map(|named| &named.scenario));

@@ -5,13 +5,13 @@ use crate::read_values::{read_bytes, read_time};
 use crate::references::{Place, Reference, References};
 use crate::table::{Fields, Value};
 use crate::target::Target;
-use crate::workload::{AutoOffsetReset, Fetching};
+use crate::workload::{AutoOffsetReset, FetchRequests, Fetching};
 
-pub(super) fn read_fetching<'a>(fields: &mut Fields<'a>, references: &References<'a>) -> Fetching {
+pub(super) fn read_fetch_requests<'a>(fields: &mut Fields<'a>, references: &References<'a>) -> FetchRequests {
     let fetch_max_bytes = fields.get("fetch-max-bytes").and_then(|value| read_size(&value));
     let max_partition_fetch_bytes = fields.get("max-partition-fetch-bytes").and_then(|value| read_size(&value));
     let fetch_max_wait = fields.get("fetch-max-wait").and_then(|value| read_time(&value, 10..=5000));
-    Fetching {
+    FetchRequests {
         rack: fields.get("rack").and_then(|value| {
             let rack = value.text()?.to_owned();
             references.note(&value, Reference::Target(Target::Rack(rack.clone()), Place::Side));
@@ -30,12 +30,19 @@ pub(super) fn read_fetching<'a>(fields: &mut Fields<'a>, references: &References
         fetch_max_bytes,
         max_partition_fetch_bytes,
         fetch_max_wait,
-        request_timeout: read_request_timeout(fields, fetch_max_wait),
+    }
+}
+
+pub(super) fn read_fetching<'a>(fields: &mut Fields<'a>, references: &References<'a>) -> Fetching {
+    let requests = read_fetch_requests(fields, references);
+    Fetching {
+        request_timeout: read_request_timeout(fields, requests.fetch_max_wait),
         auto_offset_reset: fields.or("auto-offset-reset", AutoOffsetReset::Earliest, |value| {
             value.choice(&[("earliest", AutoOffsetReset::Earliest), ("latest", AutoOffsetReset::Latest)])
         }),
         max_poll_records: fields.get("max-poll-records").and_then(|value| value.integer(1..=10_000)),
         poll_pause: fields.get("poll-pause").and_then(|value| read_time(&value, 1..=60_000)),
+        ..requests.into()
     }
 }
 

@@ -1,10 +1,12 @@
 //! Reading the workloads that write in transactions.
 
-use super::fetching::read_request_timeout;
-use super::{read_protocol, read_topic_name, read_topic_name_at};
+use super::fetching::{read_fetch_requests, read_request_timeout, read_size};
+use super::{read_assignor, read_compression, read_heartbeat_interval, read_protocol, read_subscription};
+use super::{read_topic_name, read_topic_name_at};
+use crate::read_values::read_time;
 use crate::references::{Reference, References};
 use crate::table::{Fields, Value};
-use crate::workload::{ListAppend, Transfer, Transform};
+use crate::workload::{Batching, ListAppend, Transfer, Transform};
 
 pub(super) fn read_transform<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Transform> {
     let mut fields = value.table("`consume-transform-produce`".to_string())?;
@@ -14,18 +16,28 @@ pub(super) fn read_transform<'a>(value: &Value<'a>, references: &References<'a>)
     let group = group.and_then(|value| value.text().map(str::to_string));
     references.groups.borrow_mut().extend(group.clone());
     let defaults = Transform::between("", "", "");
+    let fetching = read_fetch_requests(&mut fields, references);
+    let protocol = fields.or("protocol", defaults.protocol, read_protocol);
+    let session_timeout =
+        fields.or("session-timeout", crate::timers::SESSION.default(references.defaults), Value::parse);
     let transform = Transform {
         members: fields.or("members", defaults.members, |value| value.integer(1..=100)),
-        protocol: fields.or("protocol", defaults.protocol, read_protocol),
+        protocol,
+        static_members: fields.or("static-members", defaults.static_members, Value::boolean),
+        assignor: read_assignor(&mut fields, protocol),
+        subscription: fields.or("subscription", defaults.subscription, read_subscription),
+        heartbeat_interval: read_heartbeat_interval(&mut fields, protocol, session_timeout),
         transactional_id: read_id(&mut fields, defaults.transactional_id),
-        session_timeout: fields.or("session-timeout", defaults.session_timeout, Value::parse),
+        session_timeout,
         max_poll_interval: fields.or("max-poll-interval", defaults.max_poll_interval, Value::parse),
         batch: fields.or("batch", defaults.batch, |value| value.integer(1..=1000)),
         timeout: fields.or("timeout", defaults.timeout, Value::parse),
-        request_timeout: read_request_timeout(&mut fields, None),
+        request_timeout: read_request_timeout(&mut fields, fetching.fetch_max_wait),
         transaction_version: fields
             .or("transaction-version", defaults.transaction_version, |value| value.integer(0..=2)),
         abort: fields.or("abort", defaults.abort, Value::parse),
+        batching: read_batching(&mut fields),
+        fetching,
         from: from?,
         to: to?,
         group: group?,
@@ -38,16 +50,19 @@ pub(super) fn read_transfer<'a>(value: &Value<'a>, references: &References<'a>) 
     let mut fields = value.table("`transfer`".to_string())?;
     let topic = read_topic_name(&mut fields, references);
     let defaults = Transfer::on("");
+    let fetching = read_fetch_requests(&mut fields, references);
     let transfer = Transfer {
         clients: fields.or("clients", defaults.clients, |value| value.integer(1..=100)),
         accounts: fields.or("accounts", defaults.accounts, |value| value.integer(2..=1000)),
         rate: fields.or("rate", defaults.rate, Value::parse),
         transactional_id: read_id(&mut fields, defaults.transactional_id),
         timeout: fields.or("timeout", defaults.timeout, Value::parse),
-        request_timeout: read_request_timeout(&mut fields, None),
+        request_timeout: read_request_timeout(&mut fields, fetching.fetch_max_wait),
         transaction_version: fields
             .or("transaction-version", defaults.transaction_version, |value| value.integer(0..=2)),
         abort: fields.or("abort", defaults.abort, Value::parse),
+        batching: read_batching(&mut fields),
+        fetching,
         topic: topic?,
     };
     fields.finish();
@@ -69,6 +84,7 @@ pub(super) fn read_list_append<'a>(value: &Value<'a>, references: &References<'a
         topics.iter().map(name).collect::<Option<Vec<String>>>()
     });
     let defaults = ListAppend::on(Vec::new());
+    let fetching = read_fetch_requests(&mut fields, references);
     let appends = ListAppend {
         keys: fields.or("keys", defaults.keys, |value| value.integer(1..=1_000_000)),
         clients: fields.or("clients", defaults.clients, |value| value.integer(1..=100)),
@@ -77,15 +93,26 @@ pub(super) fn read_list_append<'a>(value: &Value<'a>, references: &References<'a
         rate: fields.or("rate", defaults.rate, Value::parse),
         transactional_id: read_id(&mut fields, defaults.transactional_id),
         timeout: fields.or("timeout", defaults.timeout, Value::parse),
-        request_timeout: read_request_timeout(&mut fields, None),
+        request_timeout: read_request_timeout(&mut fields, fetching.fetch_max_wait),
         transaction_version: fields
             .or("transaction-version", defaults.transaction_version, |value| value.integer(0..=2)),
         abort: fields.or("abort", defaults.abort, Value::parse),
+        batching: read_batching(&mut fields),
+        fetching,
         zombies: fields.or("zombies", defaults.zombies, Value::parse),
         topics: topics?,
     };
     fields.finish();
     Some(appends)
+}
+
+fn read_batching(fields: &mut Fields<'_>) -> Batching {
+    Batching {
+        linger: fields.get("linger").and_then(|value| read_time(&value, 0..=5000)),
+        compression: fields.or("compression", Default::default(), read_compression),
+        batch_bytes: fields.get("batch-bytes").and_then(|value| read_size(&value)),
+        max_in_flight: fields.get("max-in-flight").and_then(|value| value.integer(1..=5)),
+    }
 }
 
 fn read_id(fields: &mut Fields<'_>, default: String) -> String {

@@ -43,6 +43,46 @@ pub struct Fetching {
     pub auto_offset_reset: AutoOffsetReset,
 }
 
+/// The part of [`Fetching`] that shapes the Fetch requests. The consumers of transactional workloads take only this part.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct FetchRequests {
+    /// `client.rack`: the consumers read from the replica in this rack, even if it is a follower (KIP-392). Must be one
+    /// of the cluster's `racks`. Brokers use the rack-aware `replica.selector.class` unless you set another.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rack: Option<String>,
+    /// Whether requests and responses list only the partitions that have changed (KIP-227).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub fetch_sessions: bool,
+    /// `fetch.min.bytes`, at most `fetch-max-bytes` and `max-partition-fetch-bytes`. 1 by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fetch_min_bytes: Option<Bytes>,
+    /// `fetch.max.bytes`, at most 100MiB. 50MiB by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fetch_max_bytes: Option<Bytes>,
+    /// `max.partition.fetch.bytes`, at most 100MiB. 1MiB by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_partition_fetch_bytes: Option<Bytes>,
+    /// `fetch.max.wait.ms`, from 10ms to 5s. 500ms by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fetch_max_wait: Option<SimDuration>,
+}
+
+impl From<FetchRequests> for Fetching {
+    fn from(requests: FetchRequests) -> Self {
+        Fetching {
+            rack: requests.rack,
+            fetch_sessions: requests.fetch_sessions,
+            fetch_min_bytes: requests.fetch_min_bytes,
+            fetch_max_bytes: requests.fetch_max_bytes,
+            max_partition_fetch_bytes: requests.max_partition_fetch_bytes,
+            fetch_max_wait: requests.fetch_max_wait,
+            ..Fetching::default()
+        }
+    }
+}
+
 /// Where a consumer starts if it has no valid offset.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]

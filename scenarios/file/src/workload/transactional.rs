@@ -1,6 +1,7 @@
 //! Workloads whose clients write in transactions.
 
-use super::{CommitMode, GroupMembership, GroupProtocol, Workload};
+use super::{Batching, CommitMode, FetchRequests, GroupAssignor, GroupMembership, GroupProtocol, Subscription};
+use super::{Workload, is_default};
 use crate::quantity::{Proportion, Rate, SimDuration};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -48,6 +49,22 @@ pub struct Transform {
     /// The share of transactions that the members abort.
     #[schemars(default)]
     pub abort: Proportion,
+    /// Whether each member has a `group.instance.id`, as in `consume`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub static_members: bool,
+    /// The assignor that the members prefer, as in `consume`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub assignor: Option<GroupAssignor>,
+    /// How the members name their topic. Default: `names`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub subscription: Subscription,
+    /// `heartbeat.interval.ms`, as in `consume`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub heartbeat_interval: Option<SimDuration>,
+    #[serde(flatten)]
+    pub batching: Batching,
+    #[serde(flatten)]
+    pub fetching: FetchRequests,
 }
 
 impl Transform {
@@ -59,6 +76,10 @@ impl Transform {
             session_timeout: self.session_timeout,
             max_poll_interval: self.max_poll_interval,
             commit: CommitMode::AfterProcessing,
+            static_members: self.static_members,
+            assignor: self.assignor,
+            subscription: self.subscription,
+            heartbeat_interval: self.heartbeat_interval,
             ..GroupMembership::of(&self.group)
         }
     }
@@ -75,11 +96,17 @@ impl Transform {
             session_timeout: super::default_session_timeout(),
             max_poll_interval: super::default_max_poll_interval(),
             transactional_id: default_transactional_id(),
+            static_members: false,
+            assignor: None,
+            subscription: Subscription::Names,
+            heartbeat_interval: None,
             batch: default_batch(),
             timeout: default_transaction_timeout(),
             request_timeout: None,
             transaction_version: newest_transaction_version(),
             abort: Proportion::default(),
+            batching: Batching::default(),
+            fetching: FetchRequests::default(),
         }
     }
 }
@@ -116,6 +143,10 @@ pub struct Transfer {
     /// The share of transactions that the clients abort.
     #[schemars(default)]
     pub abort: Proportion,
+    #[serde(flatten)]
+    pub batching: Batching,
+    #[serde(flatten)]
+    pub fetching: FetchRequests,
 }
 
 impl Transfer {
@@ -135,6 +166,8 @@ impl Transfer {
             request_timeout: None,
             transaction_version: newest_transaction_version(),
             abort: Proportion::default(),
+            batching: Batching::default(),
+            fetching: FetchRequests::default(),
         }
     }
 
@@ -184,6 +217,10 @@ pub struct ListAppend {
     /// writing, and tries to commit.
     #[schemars(default)]
     pub zombies: Proportion,
+    #[serde(flatten)]
+    pub batching: Batching,
+    #[serde(flatten)]
+    pub fetching: FetchRequests,
 }
 
 impl ListAppend {
@@ -201,6 +238,8 @@ impl ListAppend {
             request_timeout: None,
             transaction_version: newest_transaction_version(),
             abort: Proportion::default(),
+            batching: Batching::default(),
+            fetching: FetchRequests::default(),
             zombies: Proportion::default(),
         }
     }
@@ -219,6 +258,18 @@ pub struct Transactional<'a> {
 }
 
 impl Workload {
+    /// The `client.rack` of its consumers.
+    #[doc(hidden)]
+    pub fn rack(&self) -> Option<&str> {
+        match self {
+            Workload::Consume(clients) => clients.fetching.rack.as_deref(),
+            Workload::Transform(Transform { fetching, .. })
+            | Workload::Transfer(Transfer { fetching, .. })
+            | Workload::ListAppend(ListAppend { fetching, .. }) => fetching.rack.as_deref(),
+            _ => None,
+        }
+    }
+
     /// What this workload writes in transactions, if it has any.
     #[must_use]
     pub fn transactional(&self) -> Option<Transactional<'_>> {

@@ -44,8 +44,8 @@ struct Consumer {
     turn: u64,
     session: Option<SessionId>,
     has_finished: bool,
-    /// Its transactional id, while it waits for a producer.
-    awaited_producer: Option<String>,
+    /// Its transactional id while it waits for a producer, and the time from which that wait keeps it out of the group.
+    awaited_producer: Option<(String, SimTime)>,
 }
 
 /// The consumers of a scenario, each with the index of its workload: first the members, then those that join later.
@@ -128,13 +128,16 @@ impl Members {
         all.iter().enumerate().find(|(number, _)| Members::name(*number) == name)?.1.session
     }
 
-    pub(crate) fn set_awaited_producer(&self, number: usize, id: Option<&str>) {
-        self.lock()[number].awaited_producer = id.map(str::to_owned);
+    pub(crate) fn set_awaited_producer(&self, number: usize, wait: Option<(&str, SimTime)>) {
+        self.lock()[number].awaited_producer = wait.map(|(id, absent_from)| (id.to_owned(), absent_from));
     }
 
-    /// The transactional ids of the consumers that cannot join the group until they have a producer.
-    pub(crate) fn awaited_producers(&self, group: &str) -> Vec<String> {
-        self.lock().iter().filter(|one| one.group == group).filter_map(|one| one.awaited_producer.clone()).collect()
+    /// The transactional ids of the consumers that are outside the group, because they wait for a new producer or for
+    /// the end of a transaction.
+    pub(crate) fn awaited_producers(&self, group: &str, now: SimTime) -> Vec<String> {
+        let all = self.lock();
+        let waits = all.iter().filter(|member| member.group == group).flat_map(|member| &member.awaited_producer);
+        waits.filter(|(_, absent_from)| *absent_from <= now).map(|(id, _)| id.clone()).collect()
     }
 
     pub(crate) fn finished(&self, number: usize) {
@@ -246,6 +249,15 @@ mod tests {
         assert_eq!(members.join("a").as_deref(), Some("member-1"), "it has left before");
         assert_eq!(members.join("a"), None);
         assert_eq!(members.leave("c"), None);
+    }
+
+    #[test]
+    fn a_transaction_explains_the_absence_of_its_member_only_after_the_poll_interval() {
+        let members = Members::default();
+        let number = members.add("a", Order::Join(0));
+        members.set_awaited_producer(number, Some(("tx-1", SimTime(5))));
+        assert_eq!([4, 5].map(|now| members.awaited_producers("a", SimTime(now)).len()), [0, 1]);
+        assert!(members.awaited_producers("b", SimTime(5)).is_empty());
     }
 
     #[test]

@@ -633,11 +633,7 @@ pub fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, String>
         properties.entry(key.to_owned()).or_insert(value.to_string());
     }
     group_settings::add(scenario, &mut properties);
-    if scenario
-        .workloads
-        .iter()
-        .any(|one| matches!(one, scenarios_file::Workload::Consume(one) if one.fetching.rack.is_some()))
-    {
+    if scenario.workloads.iter().any(|workload| workload.rack().is_some()) {
         let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
         properties.entry("replica.selector.class".to_owned()).or_insert(selector.to_owned());
     }

@@ -1,5 +1,6 @@
 //! The interface to what a node runs. The runner knows a broker only through it.
 
+use super::events::Happened;
 use super::failures::{Failure, Situation};
 use super::probes::{Probe, Probes};
 use super::{Shared, WorldObserver, derived};
@@ -8,11 +9,15 @@ use broker_types::lean::LeanSort;
 use broker_types::{Mark, NodeId};
 use checker::{CheckInfo, Insight, Rule};
 use reports::RunReport;
-use scenarios_file::Scenario;
+use scenarios_file::{EventKind, Scenario};
 use sim::{HostId, SimTime, World};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::oneshot;
+
+/// A step at a changed line waits this long, so that the writes and the messages of that line come first.
+const AFTER_CHANGED_LINE: Duration = Duration::from_millis(3);
 
 /// A kind of broker in one run. Each start of a node runs the one that is [installed](Shared::install) on it then.
 pub trait NodeSoftware: Send + Sync {
@@ -34,6 +39,11 @@ pub trait NodeSoftware: Send + Sync {
     /// The features that the upgrade has higher levels of, with those levels.
     fn raised_features(&self) -> Vec<(String, i16)> {
         Vec::new()
+    }
+
+    /// The time after which this cluster is usually ready. Its nodes then start only that long before the traffic.
+    fn boot_time(&self, _scenario: &Scenario) -> Option<Duration> {
+        None
     }
 
     /// Formats new directories, and runs one process until it ends.
@@ -170,6 +180,17 @@ impl NodeStart {
             let segments = derived::folder_of_report(&line).map(snapshot).unwrap_or_default();
             inbox.probe_reported(self.node, line, segments);
         }
+    }
+
+    /// Announces the event `changed-line`. `place` has the source file and the line.
+    pub fn ran_changed_line(&self, place: String) {
+        let event = Happened { node: Some(self.node), path: Some(place), ..EventKind::ChangedLine.into() };
+        let env = self.env.clone();
+        let shared = self.shared.clone();
+        self.env.go("changed line", async move {
+            env.sleep(AFTER_CHANGED_LINE).await;
+            shared.events(|events| events.announce(event));
+        });
     }
 
     /// From now on, the runner can ask for a controlled shutdown.

@@ -88,12 +88,13 @@ impl Faults<'_> {
         (self.event_instance, self.event_message) = (None, None);
     }
 
-    /// Fires a step, and notes the point of the disk in its records.
+    /// Fires a step, and notes the point of the disk or the changed line in its records.
     fn fire_on(&mut self, index: usize, event: &Happened) {
         let before = self.records.len();
         self.fire(index);
         let point = DISK_POINTS.iter().find(|(point, ..)| event.kind == EventKind::Disk(Some(*point)));
-        if let Some(((.., when), path)) = point.zip(event.path.as_ref()) {
+        let when = point.map(|(.., when)| *when).or((event.kind == EventKind::ChangedLine).then_some("just after"));
+        if let Some((when, path)) = when.zip(event.path.as_ref()) {
             for record in self.records[before..].iter_mut().filter(|record| record.nodes == event.node.as_slice()) {
                 record.target += &format!(" [{when} {path}]");
                 record.hit.point = Some(format!("{when} {path}"));

@@ -260,7 +260,8 @@ impl Group<'_> {
             }
             world.sleep(POLL).await;
         };
-        let (mut awaited, producers) = (self.awaited(), members.awaited_producers(self.id.as_str()));
+        let (mut awaited, producers) =
+            (self.awaited(), members.awaited_producers(self.id.as_str(), self.setup.scene.now()));
         if found.as_ref().is_ok_and(|found| found + producers.len() == expected) {
             awaited.producers = producers;
         }
@@ -340,7 +341,7 @@ impl Group<'_> {
         };
         let mut awaited = Awaited { partition: Some(id), offsets: position.ok().zip(end), ..self.awaited() };
         // The other members take over from one without a producer, unless its transaction holds back the offsets.
-        let producers = shared.members.awaited_producers(self.id.as_str());
+        let producers = shared.members.awaited_producers(self.id.as_str(), self.setup.scene.now());
         if position.is_err() || producers.len() >= shared.members.expected(self.id.as_str()) {
             awaited.producers = producers;
         }

@@ -43,7 +43,7 @@ pub use traffic::{Traffic, Workloads};
 
 use crate::cluster::{NodeSoftware, OwnBroker};
 use crate::nemesis::{Origin, Schedule, resolve};
-use crate::recorder::Recorder;
+use crate::recorder::{Recorder, START};
 use crate::time_limits;
 use evidence::Evidence;
 use evidence::Notes;
@@ -97,6 +97,7 @@ pub fn run_with(
         config.trace_bytes = 0;
     }
 
+    let boot_time = software.boot_time(&scenario);
     let ended = sim::run(seed, config, move |world| async move {
         // The world runs on a thread of its own, which ends with it: bug and logger affect no other run.
         #[cfg(feature = "planted-bugs")]
@@ -105,6 +106,9 @@ pub fn run_with(
         broker_types::planted::record_in(run_options.status.reached.clone());
         let _cpu = options::WorldCpu(run_options.status.clone());
         let _logger = run_options.log.as_ref().and_then(|(filter, dir)| crate::logs::start(filter, dir, &world));
+        if let Some(time) = boot_time {
+            world.sleep(START.since(world.now()).saturating_sub(time)).await;
+        }
         let setup = boot::start_nodes(world, run_scenario, &run_options, &run_clients, run_notes);
         run_options.observer.iter().for_each(|observer| observer.begin(&setup.cluster.world, &setup.scene.shared));
         let evidence = if setup.cluster.inbox.is_none() && !setup.scenario.run.fail_fast {

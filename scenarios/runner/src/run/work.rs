@@ -5,6 +5,10 @@ use scenarios_file::Scenario;
 
 /// The limit of a run without a budget. Only tasks that spin reach it.
 const MOST: u64 = 50_000_000;
+/// A mutant of Apache Kafka often spins. Its budget is several times the work of a healthy cluster, for the duration of
+/// the scenario and for the longest waits of the final checks.
+const MUTANT_WORK_PER_SECOND: u64 = 10_000;
+const MUTANT_EXTRA_SECONDS: u64 = 120;
 /// The share of the budget that the faults and the traffic may take. The rest is for the final reads, which find lost records.
 const TRAFFIC_PERCENT: u64 = 75;
 
@@ -17,7 +21,9 @@ pub(super) enum Cut {
 }
 
 pub(super) fn limit(scenario: &Scenario) -> u64 {
-    scenario.run.max_work.unwrap_or(MOST)
+    let seconds = scenario.run.duration.0.as_secs() + MUTANT_EXTRA_SECONDS;
+    let of_mutant = scenario.cluster.software.has_mutant().then(|| MOST.min(seconds * MUTANT_WORK_PER_SECOND));
+    scenario.run.max_work.or(of_mutant).unwrap_or(MOST)
 }
 
 pub(super) fn ends_traffic(scenario: &Scenario, world: &sim::World) -> bool {

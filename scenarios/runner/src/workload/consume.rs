@@ -9,7 +9,7 @@ use broker_env::{SharedEnv, Task};
 use broker_types::lean::LeanMap;
 use broker_types::{MonoTime, Offset, TopicIdPartition, TopicName, TopicPartition};
 use checker::{Context, TailRead};
-use scenarios_file::{Bytes, Consume, Isolation};
+use scenarios_file::{Bytes, Consume, Fetching, Isolation};
 use std::time::Duration;
 
 /// The client id of the final reads.
@@ -32,7 +32,11 @@ pub(super) fn config(isolation: Isolation) -> ConsumerConfig {
 }
 
 pub(super) fn config_of(workload: &Consume) -> ConsumerConfig {
-    let (own, defaults) = (&workload.fetching, config(workload.isolation));
+    config_with(&workload.fetching, workload.isolation)
+}
+
+pub(super) fn config_with(own: &Fetching, isolation: Isolation) -> ConsumerConfig {
+    let defaults = config(isolation);
     let size = |own: Option<Bytes>, default| own.map_or(default, |size| i32::try_from(size.0).unwrap_or(i32::MAX));
     ConsumerConfig {
         client_rack: own.rack.clone().unwrap_or_default(),
@@ -168,7 +172,7 @@ pub async fn read_to_end(
     deadline: MonoTime,
 ) -> Vec<TopicIdPartition> {
     let client = scene.client(env.clone(), FINAL_READER);
-    let reading = Reading { topic, isolation, deadline, is_final: true };
+    let reading = Reading { topic, isolation, fetching: Fetching::default(), deadline, is_final: true };
     let mut complete = read_all(&env, &scene, &client, &reading, |_| {}).await;
     if isolation == Isolation::ReadCommitted
         && let Ok(described) = client.topic(&reading.topic).await
@@ -207,6 +211,7 @@ async fn has_open_transaction(client: &Client, partition: &TopicPartition) -> bo
 pub(super) struct Reading {
     pub(super) topic: TopicName,
     pub(super) isolation: Isolation,
+    pub(super) fetching: Fetching,
     pub(super) deadline: MonoTime,
     /// It belongs to the final reads of the run.
     pub(super) is_final: bool,
@@ -220,7 +225,7 @@ pub(super) async fn read_all(
     reading: &Reading,
     mut take: impl FnMut(&ConsumedRecord),
 ) -> Vec<TopicIdPartition> {
-    let Reading { topic, isolation, deadline, is_final } = reading;
+    let Reading { topic, isolation, fetching, deadline, is_final } = reading;
     let (mut deadline, patience) = (*deadline, deadline.since(env.mono()));
     let Some(Ok(described)) = env.until(deadline, client.topic(topic)).await else { return Vec::new() };
     let Some(topic_id) = described.id else { return Vec::new() };
@@ -243,8 +248,11 @@ pub(super) async fn read_all(
         scene.recorder.tail(session, invoked, returned, tail);
         ends.insert(partition, end);
     }
-    let mut consumer =
-        Consumer::new(client, ConsumerConfig { max_partition_fetch_bytes: PORTION, ..config(*isolation) });
+    let mut config = config_with(fetching, *isolation);
+    if fetching.max_partition_fetch_bytes.is_none() {
+        config.max_partition_fetch_bytes = PORTION;
+    }
+    let mut consumer = Consumer::new(client, config);
     let partitions: Vec<TopicPartition> = ends.keys().cloned().collect();
     consumer.assign(&partitions);
     let session = scene.recorder.session();

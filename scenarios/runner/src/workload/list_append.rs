@@ -26,8 +26,16 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, id: String
         }
         let id = id.as_str().into();
         let (timeout, version) = (workload.timeout.0, workload.transaction_version);
-        let producers =
-            Producers { env: &env, scene: &scene, client: &client, id, timeout, version, worked_at: 0.into() };
+        let producers = Producers {
+            env: &env,
+            scene: &scene,
+            client: &client,
+            id,
+            timeout,
+            version,
+            batching: workload.batching,
+            worked_at: 0.into(),
+        };
         let mut rng = env.entropy(&format!("workload/{name}"));
         let partition = |topic: &Output, partition| TopicPartition { topic: topic.name.clone(), partition };
         let partitions: Vec<TopicPartition> =
@@ -36,7 +44,8 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, id: String
         let mut stop = scene.stop.clone();
         'producers: while !*stop.borrow_and_update() {
             let (session, mut producer) = producers.next().await;
-            let mut consumer = Consumer::new(&client, consume::config(Isolation::ReadCommitted));
+            let config = consume::config_with(&workload.fetching.clone().into(), Isolation::ReadCommitted);
+            let mut consumer = Consumer::new(&client, config);
             consumer.assign(&partitions);
             let mut seeks = Seeks::default();
             while !*stop.borrow_and_update() {

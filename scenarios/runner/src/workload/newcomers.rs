@@ -25,7 +25,16 @@ pub(crate) async fn abort_and_commit(
 ) -> Result<(), String> {
     let client = transactional::client(env, scene, id, None);
     let output = Output::find(&client, topic).await.ok_or_else(|| format!("topic {topic} was not found"))?;
-    let producers = Producers { env, scene, client: &client, id: id.into(), timeout, version, worked_at: 0.into() };
+    let producers = Producers {
+        env,
+        scene,
+        client: &client,
+        id: id.into(),
+        timeout,
+        version,
+        batching: Default::default(),
+        worked_at: 0.into(),
+    };
     let (mut session, mut producer) = producers.next().await;
     // In this order, a reader has to skip the aborted record to get the committed one.
     for commit in [false, true] {

@@ -152,6 +152,16 @@ fn record(scene: &Scene, (op, partition, result): Delivered) {
     }
 }
 
+pub(super) fn codec(compression: FileCompression) -> Compression {
+    match compression {
+        FileCompression::None => Compression::None,
+        FileCompression::Gzip => Compression::Gzip,
+        FileCompression::Snappy => Compression::Snappy,
+        FileCompression::Lz4 => Compression::Lz4,
+        FileCompression::Zstd => Compression::Zstd,
+    }
+}
+
 fn config(workload: &Produce) -> ProducerConfig {
     let defaults = ProducerConfig::default();
     let longest =
@@ -172,13 +182,7 @@ fn config(workload: &Produce) -> ProducerConfig {
         // Shorter than `request_timeout`, so that the answer arrives.
         acks_timeout: request_timeout * 5 / 6,
         max_in_flight: usize::try_from(workload.max_in_flight).unwrap_or(5),
-        compression: match workload.compression {
-            FileCompression::None => Compression::None,
-            FileCompression::Gzip => Compression::Gzip,
-            FileCompression::Snappy => Compression::Snappy,
-            FileCompression::Lz4 => Compression::Lz4,
-            FileCompression::Zstd => Compression::Zstd,
-        },
+        compression: codec(workload.compression),
         ..defaults
     }
 }

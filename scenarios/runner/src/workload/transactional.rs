@@ -11,6 +11,7 @@ use broker_types::{ErrorCode, GroupId, Mark, TopicId, TopicIdPartition, TopicNam
 use bytes::Bytes;
 use checker::{ClientFailure, ClientRole, EndTransaction, InitProducer, OpId, OpKind, Outcome, SessionId, SimTime};
 use futures_util::future::{join, join_all};
+use scenarios_file::Batching;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -57,11 +58,27 @@ pub(super) struct Producers<'a> {
     pub(super) timeout: Duration,
     /// The highest `transaction.version` that the clients use.
     pub(super) version: u8,
+    pub(super) batching: Batching,
     /// The time for [`ClientFailure::since`], in nanoseconds.
     pub(super) worked_at: AtomicU64,
 }
 
 impl Producers<'_> {
+    fn config(&self) -> ProducerConfig {
+        let Batching { linger, compression, batch_bytes, max_in_flight, .. } = self.batching;
+        let defaults = ProducerConfig::default();
+        let request_timeout = self.client.request_timeout();
+        ProducerConfig {
+            request_timeout,
+            acks_timeout: request_timeout * 5 / 6,
+            linger: linger.map_or(defaults.linger, |time| time.0),
+            compression: super::produce::codec(compression),
+            batch_size: batch_bytes.map_or(defaults.batch_size, |size| size.0 as usize),
+            max_in_flight: max_in_flight.map_or(defaults.max_in_flight, |most| most as usize),
+            ..defaults
+        }
+    }
+
     /// Creates a producer, and repeats this until it succeeds. By then, the transaction of the last one has ended. The session is that
     /// of the producer.
     pub(super) async fn next(&self) -> (SessionId, TransactionalProducer) {
@@ -74,16 +91,11 @@ impl Producers<'_> {
             let session = self.scene.recorder.session();
             started(session);
             self.worked_at.store(self.scene.now().0, Ordering::Relaxed);
-            let request_timeout = self.client.request_timeout();
             let config = TransactionalConfig {
                 transactional_id: self.id.clone(),
                 timeout: self.timeout,
                 max_transaction_version: i16::from(self.version),
-                producer: ProducerConfig {
-                    request_timeout,
-                    acks_timeout: request_timeout * 5 / 6,
-                    ..ProducerConfig::default()
-                },
+                producer: self.config(),
             };
             let request = InitProducer { transactional_id: self.id.as_str().to_owned(), producer: None, error: None };
             let op = self.scene.recorder.ask(session, self.scene.now(), OpKind::InitProducer(request));

@@ -25,8 +25,16 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transfer, id: String, 
         let Some(topic) = Output::find(&client, &workload.topic).await else { return };
         let id = id.as_str().into();
         let (timeout, version) = (workload.timeout.0, workload.transaction_version);
-        let producers =
-            Producers { env: &env, scene: &scene, client: &client, id, timeout, version, worked_at: 0.into() };
+        let producers = Producers {
+            env: &env,
+            scene: &scene,
+            client: &client,
+            id,
+            timeout,
+            version,
+            batching: workload.batching,
+            worked_at: 0.into(),
+        };
         let mut rng = env.entropy(&format!("workload/{name}"));
         let accounts = first..first + u64::from(workload.accounts);
         let interval = workload.rate.interval() * workload.clients.max(1);
@@ -35,7 +43,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transfer, id: String, 
         // Even if the run ends early, all accounts are opened: the judge expects their tokens.
         while balances.is_empty() || !*stop.borrow_and_update() {
             let (session, mut producer) = producers.next().await;
-            let Some(found) = restore(&env, &scene, &client, &topic, &accounts).await else { continue };
+            let Some(found) = restore(&env, &scene, &client, &topic, &workload, &accounts).await else { continue };
             balances = found;
             while balances.is_empty() || !*stop.borrow_and_update() {
                 let changes = match balances.is_empty() {
@@ -85,6 +93,7 @@ async fn restore(
     scene: &Scene,
     client: &Client,
     topic: &Output,
+    workload: &Transfer,
     accounts: &std::ops::Range<u64>,
 ) -> Option<LeanMap<u64, i64>> {
     let mut balances = LeanMap::new();
@@ -98,7 +107,13 @@ async fn restore(
         }
     };
     let deadline = env.mono() + LONGEST_READ;
-    let reading = Reading { topic: topic.name.clone(), isolation: Isolation::ReadCommitted, deadline, is_final: false };
+    let reading = Reading {
+        topic: topic.name.clone(),
+        isolation: Isolation::ReadCommitted,
+        fetching: workload.fetching.clone().into(),
+        deadline,
+        is_final: false,
+    };
     let complete = read_all(env, scene, client, &reading, take).await;
     (i32::try_from(complete.len()) == Ok(topic.partitions)).then_some(balances)
 }

@@ -1,17 +1,17 @@
 //! Members of a group that copy the records of one topic to another: each record exactly once, in transactions.
 
 use super::Scene;
-use super::consume;
 use super::group_member::{Member, config_of};
+use super::subscription::Subscriber;
 use super::transactional::{self, Output, Producers, Recorded};
 use crate::cluster::members::{Members, next_membership};
 use crate::recorder::Meaning;
-use broker_client::{Client, ConsumedRecord, ConsumerConfig, GroupConfig, GroupConsumer, TransactionalProducer};
+use broker_client::{Client, ConsumedRecord, GroupConsumer, TransactionalProducer};
 use broker_env::{SharedEnv, Task};
 use broker_types::{GroupId, TopicIdPartition};
-use checker::SessionId;
+use checker::{SessionId, SimTime};
 use rand_chacha::ChaCha8Rng;
-use scenarios_file::{Consume, Isolation, Transform};
+use scenarios_file::{Consume, Fetching, Isolation, Transform};
 use std::time::Duration;
 
 /// The pause after a transaction that was not committed.
@@ -33,10 +33,12 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transform, id: String,
             id: id.as_str().into(),
             timeout: workload.timeout.0,
             version: workload.transaction_version,
+            batching: workload.batching,
             worked_at: 0.into(),
         };
         let mut rng = env.entropy(&format!("workload/{name}"));
         let transformer = Transformer {
+            number,
             env: &env,
             scene: &scene,
             client: &client,
@@ -47,7 +49,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transform, id: String,
         };
         while let Some(order) = next_membership(&mut orders).await {
             // Another producer may have fenced the last one. With a new one, a new consumer continues from the group's offsets.
-            members.set_awaited_producer(number, Some(&id));
+            members.set_awaited_producer(number, Some((&id, scene.now())));
             // The process can crash during InitProducerId. Its successor then needs the session to end that request.
             let replace_session = |session| {
                 if let Some(former) = members.set_session(number, session) {
@@ -64,6 +66,8 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transform, id: String,
 }
 
 struct Transformer<'a> {
+    /// In [`Members`].
+    number: usize,
     env: &'a SharedEnv,
     scene: &'a Scene,
     client: &'a Client,
@@ -83,12 +87,16 @@ impl Transformer<'_> {
         rng: &mut ChaCha8Rng,
         goes_on: impl Fn() -> bool,
     ) {
-        let mut member =
-            Member::new(self.env, self.scene, session, self.consumer(name), name, &self.workload.membership());
+        let reading = self.reading();
+        let membership = self.workload.membership();
+        let mut consumer = GroupConsumer::new(self.client, config_of(&reading, &membership, name));
+        let mut subscriber = Subscriber::new(self.client, &mut consumer, &reading, &membership);
+        let mut member = Member::new(self.env, self.scene, session, consumer, name, &membership);
         let group = GroupId::from(self.workload.group.as_str());
-        member.consumer.subscribe(&[self.workload.from.as_str().into()]);
         let mut committed = Vec::new();
         while goes_on() {
+            self.scene.shared.members.set_awaited_producer(self.number, None);
+            subscriber.update(&mut member.consumer);
             let records = member.poll(&group).await;
             if member.has_failed {
                 break;
@@ -98,6 +106,12 @@ impl Transformer<'_> {
             if records.is_empty() && positions.offsets() == committed {
                 continue;
             }
+            // A member whose transaction is stuck does not poll, and so leaves its group.
+            let absent_from = SimTime(self.scene.now().0 + self.workload.max_poll_interval.nanos());
+            self.scene
+                .shared
+                .members
+                .set_awaited_producer(self.number, Some((self.producers.id.as_str(), absent_from)));
             let Some(mut open) = Recorded::begin(self.producers, session, &mut producer).await else { break };
             self.copy(&records, &mut open);
             open.send_offsets(&group, &positions).await;
@@ -114,6 +128,7 @@ impl Transformer<'_> {
                 self.env.sleep(PAUSE).await;
             }
         }
+        self.scene.shared.members.set_awaited_producer(self.number, None);
         self.producers.retire(name, producer);
         member.leave(&group).await;
     }
@@ -126,15 +141,10 @@ impl Transformer<'_> {
         }
     }
 
-    fn consumer(&self, name: &str) -> GroupConsumer {
-        let consume = Consume { isolation: Isolation::ReadCommitted, ..Consume::assigned(&self.workload.from, 1) };
-        let consumer = ConsumerConfig {
-            max_poll_records: usize::try_from(self.workload.batch).unwrap_or(1),
-            ..consume::config(consume.isolation)
-        };
-        GroupConsumer::new(
-            self.client,
-            GroupConfig { consumer, ..config_of(&consume, &self.workload.membership(), name) },
-        )
+    /// How the members read their input.
+    fn reading(&self) -> Consume {
+        let fetching =
+            Fetching { max_poll_records: Some(self.workload.batch), ..self.workload.fetching.clone().into() };
+        Consume { isolation: Isolation::ReadCommitted, fetching, ..Consume::assigned(&self.workload.from, 1) }
     }
 }

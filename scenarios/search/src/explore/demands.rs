@@ -29,6 +29,9 @@ pub struct Demands {
     pub(crate) left_out: u64,
     /// Each changed line and branch must run.
     pub needs_all_changes: bool,
+    /// Both sides of each condition that only the baseline has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) removed_places: Vec<reports::changes::Place>,
     /// The tested code is that of the baseline.
     pub is_unchanged: bool,
     /// What is tested.

@@ -1,7 +1,7 @@
 //! Does the single runs of any campaign. What differs between campaigns is only their [`Source`].
 
 use super::gate::Gate;
-use super::worker::{Job, Worker};
+use super::worker::{Job, Worker, Workers};
 use super::{COMPARED_ONE_IN, Done, Ending, Plan, Record};
 use scenarios_application::outside::Finished;
 use scenarios_runner::bench::real_time;
@@ -10,8 +10,8 @@ use scenarios_spec::{ClientSpec, RunSpec};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// Where the runs of a campaign come from.
@@ -20,6 +20,19 @@ pub trait Source: Send + Sync {
 
     /// Adds what only the source knows about a run. It also gets a `run` that was done in this process.
     fn complete(&self, record: &mut Record, spec: &RunSpec, run: Option<Finished>);
+
+    /// Adds what the source learns from further runs, for which it calls `run`.
+    ///
+    /// # Errors
+    /// Those of `run`.
+    fn follow_up(
+        &self,
+        _record: &mut Record,
+        _spec: &RunSpec,
+        _run: &dyn Fn(RunSpec) -> io::Result<Record>,
+    ) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Whether run `k` is always repeated in another process.
     fn is_compared(&self, _k: u64) -> bool {
@@ -66,7 +79,7 @@ pub struct Executor {
     /// Where a run that does not finish leaves its logs.
     dir: Option<PathBuf>,
     repeated: Repeated,
-    idle: Mutex<Vec<Worker>>,
+    workers: Workers,
     gate: Gate,
     /// The records go into a shard, which needs the files that their application has read.
     pub lists_dependencies: bool,
@@ -79,7 +92,7 @@ impl Executor {
             hang_after,
             dir,
             repeated,
-            idle: Mutex::default(),
+            workers: Workers::default(),
             gate: Gate::default(),
             lists_dependencies: false,
         }
@@ -133,6 +146,8 @@ impl Executor {
             }
         }
         self.source.complete(&mut record, &job.spec, None);
+        let mut run = |spec| self.in_idle_worker(&Job { spec, guest_logs: None, ..job.clone() });
+        self.source.follow_up(&mut record, &job.spec, &run)?;
 
         let is_chosen = match self.repeated {
             Repeated::Some => record.is_failure() || job.spec.seed.is_multiple_of(COMPARED_ONE_IN),
@@ -149,25 +164,17 @@ impl Executor {
         }
 
         if record.is_failure() {
-            let mut run = |spec| self.in_idle_worker(&Job { spec, guest_logs: None, ..job.clone() });
             self.gate.decide(&job.spec, &mut record, &mut run)?;
         }
         Ok(record)
     }
 
     fn in_idle_worker(&self, job: &Job) -> io::Result<Record> {
-        let mut worker = self.idle().pop().unwrap_or_default();
-        let record = worker.run(job, self.hang_after)?;
-        self.idle().push(worker);
-        Ok(record)
+        self.workers.run(job, self.hang_after)
     }
 
     /// Ends the workers that have no job.
     pub fn close(&self) {
-        self.idle().clear();
-    }
-
-    fn idle(&self) -> MutexGuard<'_, Vec<Worker>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.workers.close();
     }
 }

@@ -77,6 +77,9 @@ pub struct Record {
     /// With `--record-branches`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) branches: Vec<u32>,
+    /// With `--mutant`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) sides: Vec<u32>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_cut_short: bool,
     /// See [`kinds_of`]. Any other unexpected verdict is one kind. A run that is not reliable has none, so no gate excuses it.
@@ -178,6 +181,7 @@ impl Record {
             report.timeline.kafka.iter().flat_map(|kafka| &kafka.changes).flat_map(reports::changes::Changes::numbers),
         );
         self.branches.extend(report.timeline.kafka.iter().flat_map(|kafka| &kafka.branches));
+        self.sides.extend(report.timeline.kafka.iter().flat_map(|kafka| &kafka.sides));
         self.is_cut_short = report.is_cut_short();
         let mut account = report.account().into_owned();
         if report.timeline.clients.sends.total() == 0 {

@@ -428,7 +428,11 @@ impl Summary {
 
     pub(crate) fn changes(&self, plan: &Identity) -> Option<Changes> {
         let places = plan.changed_places.clone();
-        Some(Changes { methods: plan.changed_methods.clone()?, places, ..Changes::default() }.after(&self.executed))
+        let removed = plan.demands.as_ref().map(|demands| demands.removed_places.clone()).unwrap_or_default();
+        Some(
+            Changes { methods: plan.changed_methods.clone()?, places, removed, ..Changes::default() }
+                .after(&self.executed),
+        )
     }
 
     /// The campaign as JSON.

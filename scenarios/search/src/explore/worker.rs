@@ -15,9 +15,9 @@ use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Stdio};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// How often a worker looks for progress.
@@ -108,6 +108,28 @@ impl Worker {
             why + &logs.map(|folder| format!(" Its logs are in {}", folder.display())).unwrap_or_default(),
         );
         Ok(record)
+    }
+}
+
+/// The idle workers of a campaign. A job that finds none starts a new one.
+#[derive(Default)]
+pub(crate) struct Workers(Mutex<Vec<Worker>>);
+
+impl Workers {
+    /// See [`Worker::run`].
+    pub(crate) fn run(&self, job: &Job, hang_after: Duration) -> io::Result<Record> {
+        let mut worker = self.idle().pop().unwrap_or_default();
+        let record = worker.run(job, hang_after)?;
+        self.idle().push(worker);
+        Ok(record)
+    }
+
+    pub(crate) fn close(&self) {
+        self.idle().clear();
+    }
+
+    fn idle(&self) -> MutexGuard<'_, Vec<Worker>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

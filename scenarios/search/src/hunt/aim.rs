@@ -2,11 +2,12 @@
 
 use super::lengths::{BROKER_SESSION, LONGEST_TIMEOUT, SHORT};
 use super::services::System;
+use crate::steps;
 use crate::swarm::Dice;
 use broker_types::ErrorCode;
 use broker_wire::ApiKey::{self, *};
 use scenarios_application::outside::Profile;
-use scenarios_file::{ClientKind, Scenario, Step};
+use scenarios_file::{Action, Event, EventKind, Scenario, SimDuration, Step, Trigger};
 use std::time::Duration;
 
 pub(super) const WRITES: [ApiKey; 1] = [Produce];
@@ -14,6 +15,9 @@ pub(super) const COMMITS: [ApiKey; 4] = [ShareAcknowledge, OffsetCommit, TxnOffs
 pub(super) const WORK: [ApiKey; 5] = [Produce, ShareAcknowledge, OffsetCommit, TxnOffsetCommit, EndTxn];
 /// These belong to the opening of a connection.
 const HANDSHAKE: [ApiKey; 3] = [ApiVersions, SaslHandshake, SaslAuthenticate];
+
+/// Steps that belong together.
+pub(super) type Episode = Vec<Step>;
 
 /// An application under one kind of traffic, and which faults it may get.
 pub(super) struct Subject {
@@ -47,12 +51,6 @@ impl Subject {
         let is_spared = |api: &ApiKey| matches!(api, OffsetFetch | SyncGroup) && self.spares_offset_fetch();
         self.profile.requests.keys().copied().filter(|api| !HANDSHAKE.contains(api) && !is_spared(api)).collect()
     }
-
-    /// Reads steps in TOML.
-    pub(super) fn parse(&self, steps: &str) -> Vec<Step> {
-        let read = scenarios_file::parse_for(ClientKind::Outside, "hunt", &(self.scenario.to_toml() + steps));
-        read.unwrap_or_else(|errors| panic!("{errors}")).steps
-    }
 }
 
 #[derive(Clone, Copy)]
@@ -64,14 +62,14 @@ pub(super) enum Moment {
 }
 
 impl Moment {
-    pub(super) fn step(self, action: &str) -> String {
-        let on = |event, api: ApiKey, nth| format!("on = {{ event = '{event}', api = '{}', nth = {nth} }}", api.name());
+    pub(super) fn step(self, action: Action) -> Step {
+        let on = |kind, api, nth| Trigger::On(Event { api: steps::api(api), ..steps::event(kind, nth) });
         let trigger = match self {
-            Moment::Request(api, nth) => on("request", api, nth),
-            Moment::Response(api, nth) => on("response", api, nth),
-            Moment::Time(at) => format!("at = '{}us'", at.as_micros()),
+            Moment::Request(api, nth) => on(EventKind::Request, api, nth),
+            Moment::Response(api, nth) => on(EventKind::Response, api, nth),
+            Moment::Time(at) => Trigger::At(SimDuration(at)),
         };
-        format!("[[step]]\n{trigger}\n{action}\n")
+        Step { trigger, action, required: true }
     }
 
     /// Whether `event-node` is a broker.
@@ -119,21 +117,21 @@ impl Draw<'_> {
     }
 
     /// A step at a request of these APIs. Without any, it comes at another moment.
-    pub(super) fn before(&mut self, apis: &[ApiKey], action: &str) -> Option<String> {
+    pub(super) fn before(&mut self, apis: &[ApiKey], action: Action) -> Option<Episode> {
         let aimed = self.request(apis).map(|(api, nth)| Moment::Request(api, nth));
-        Some(aimed.or_else(|| self.moment())?.step(action))
+        Some(vec![aimed.or_else(|| self.moment())?.step(action)])
     }
 
     /// The same at a response. Without any, it comes at a time.
-    pub(super) fn after(&mut self, apis: &[ApiKey], action: &str) -> Option<String> {
+    pub(super) fn after(&mut self, apis: &[ApiKey], action: Action) -> Option<Episode> {
         match self.request(apis) {
-            Some((api, nth)) => Some(Moment::Response(api, nth).step(action)),
+            Some((api, nth)) => Some(vec![Moment::Response(api, nth).step(action)]),
             None => self.during_work(action),
         }
     }
 
-    pub(super) fn during_work(&mut self, action: &str) -> Option<String> {
-        Some(self.time().map(Moment::Time).or_else(|| self.moment())?.step(action))
+    pub(super) fn during_work(&mut self, action: Action) -> Option<Episode> {
+        Some(vec![self.time().map(Moment::Time).or_else(|| self.moment())?.step(action)])
     }
 
     /// A little less or a little more than a timeout of the application or the cluster.

@@ -1,13 +1,15 @@
 //! The faults of the cluster in a hunt. They come from the swarm and its storms, and none loses a record with `acks=all`.
 
-use super::aim::{Draw, Moment, WORK, WRITES};
-use super::lengths::{DOWN, FAILOVER, SHORT};
+use super::aim::{Draw, Episode, Moment, WORK, WRITES};
+use super::episodes::kill;
+use super::lengths::{FAILOVER, SHORT};
+use crate::steps::{self, node_down, node_fault};
 use crate::swarm::passing;
 use crate::swarm::storm::Aimed;
 use broker_wire::ApiKey::EndTxn;
 use reports::text::{counted, list};
 use reports::{Assumption, AssumptionKind, Timeline};
-use scenarios_file::{Cost, Scenario, Step, Target};
+use scenarios_file::{Action, Cost, NodeDown, Scenario, Step, Target};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -60,21 +62,18 @@ impl Draw<'_> {
     pub(super) fn of_cluster(&mut self, turn: u64) -> Option<Vec<Step>> {
         // Several faults can add up to more than the longest one.
         let count = if self.subject.longest > FAILOVER { MOST } else { 1 };
-        let text = match turn % 4 {
+        let steps = match turn % 4 {
             0 => self.lonely_leader()?,
             1 => (0..count).filter_map(|index| self.gust(index)).collect(),
-            2 => {
-                let steps = (0..count).filter_map(|index| self.of_swarm(turn / 4, index)).collect();
-                return Some(self.leaving_a_broker(steps));
-            }
+            2 => (0..count).filter_map(|index| self.of_swarm(turn / 4, index)).collect(),
             _ if self.subject.may_restart && turn % 8 == 7 => self.kill_in_outage()?,
             _ => {
                 let length = self.length();
                 let has_spare = is_replicated(&self.subject.scenario);
-                self.stop_broker(if has_spare { "power-loss" } else { "crash" }, length)?
+                self.stop_broker(if has_spare { Action::PowerLoss } else { Action::Crash }, length)?
             }
         };
-        Some(self.leaving_a_broker(self.subject.parse(&text)))
+        Some(self.leaving_a_broker(steps))
     }
 
     /// Kafka promises nothing while all brokers are away, and not each client finds its way back from that.
@@ -97,47 +96,45 @@ impl Draw<'_> {
     }
 
     /// Hits the broker that gets a write, or else a commit or any request.
-    fn at_broker(&mut self, is_early: bool, action: &str) -> Option<String> {
+    fn at_broker(&mut self, is_early: bool, action: Action) -> Option<Episode> {
         let (api, nth) = [&WRITES[..], &WORK, &self.subject.apis()].into_iter().find_map(|apis| self.request(apis))?;
-        Some(Moment::Request(api, if is_early { nth.div_ceil(4) } else { nth }).step(action))
+        Some(vec![Moment::Request(api, if is_early { nth.div_ceil(4) } else { nth }).step(action)])
     }
 
-    pub(super) fn stop_broker(&mut self, word: &str, down: Duration) -> Option<String> {
-        self.at_broker(false, &format!("{word} = {{ node = 'event-node', down = '{}ms' }}", down.as_millis()))
+    pub(super) fn stop_broker(&mut self, stop: fn(NodeDown) -> Action, down: Duration) -> Option<Episode> {
+        self.at_broker(false, stop(node_down(Target::EventNode, down.into())))
     }
 
     /// The clients still reach a broker that the others replace. It begins early, so that the input outlasts that change.
-    fn lonely_leader(&mut self) -> Option<String> {
+    fn lonely_leader(&mut self) -> Option<Episode> {
         if self.subject.scenario.cluster.brokers < 2 {
-            return self.stop_broker("crash", SHORT);
+            return self.stop_broker(Action::Crash, SHORT);
         }
-        let lasts = self.length().max(FAILOVER).min(self.subject.longest).as_millis();
-        self.at_broker(true, &format!("partition = {{ groups = [['event-node'], ['rest']], for = '{lasts}ms' }}"))
+        let lasts = self.length().max(FAILOVER).min(self.subject.longest);
+        self.at_broker(true, steps::partition([Target::EventNode, Target::Rest], lasts.into()))
     }
 
     /// Work piles up in the application, and then it dies.
-    fn kill_in_outage(&mut self) -> Option<String> {
+    fn kill_in_outage(&mut self) -> Option<Episode> {
         let at = self.time()?;
         let length = self.length();
         let later = at + Duration::from_millis(self.dice.between(1, length.min(FAILOVER).as_millis() as u64));
-        let outage = format!("isolate = {{ node = 'any broker', for = '{}ms' }}", length.as_millis());
-        let kill = Moment::Time(later.min(self.subject.scenario.run.duration.0));
-        Some(Moment::Time(at).step(&outage) + &kill.step(&format!("kill-command = {{ down = '{DOWN}' }}")))
+        let outage = Moment::Time(at).step(Action::Isolate(node_fault(Target::AnyBroker, length.into())));
+        Some(vec![outage, Moment::Time(later.min(self.subject.scenario.run.duration.0)).step(kill())])
     }
 
-    fn gust(&mut self, index: u64) -> Option<String> {
+    fn gust(&mut self, index: u64) -> Option<Step> {
         let moment = self.moment_of(index)?;
         let longest = (self.length() * 2).min(self.subject.longest);
-        let apis = self.subject.apis();
         let aimed = Aimed {
             scenario: &self.subject.scenario,
             has_event_node: moment.has_node(),
-            apis: apis.iter().map(|api| api.name()).collect(),
+            apis: self.subject.apis(),
             longest,
             // Before transaction version 2, a late request can end or join the next transaction (KAFKA-17754).
             may_delay_requests: !self.subject.uses(EndTxn),
         };
-        Some(moment.step(&aimed.draw(&mut self.dice)))
+        Some(moment.step(aimed.draw(&mut self.dice)))
     }
 
     /// The swarm's words take turns. Neighbors in its list are alike, so a run takes distant ones.
@@ -148,6 +145,6 @@ impl Draw<'_> {
         let node = if moment.has_node() { Target::EventNode } else { Target::AnyBroker };
         let word = words[(turn as usize + index as usize * words.len().div_ceil(MOST as usize)) % words.len()];
         let action = passing::draw(word, &self.subject.scenario, node, length, &mut self.dice)?;
-        Some(Step { action, ..self.subject.parse(&moment.step("heal = {}")).pop()? })
+        Some(moment.step(action))
     }
 }

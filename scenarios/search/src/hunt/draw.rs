@@ -1,10 +1,12 @@
 //! The faults of one run. The runs take all kinds in turn, so that a short hunt has each.
 
-use super::aim::{Draw, Moment, Subject, WORK};
+use super::aim::{Draw, Episode, Moment, Subject, WORK};
 use super::lengths::SHORT;
 use crate::swarm::{Dice, passing};
 use broker_wire::ApiKey::{Fetch, Metadata};
-use scenarios_file::{Action, Step};
+use scenarios_file::{
+    Action, CommandDelays, NoArguments, NodeOnly, RollingRestart, SimDuration, Step, Target, Targets,
+};
 
 /// The last one of so many turns hits the cluster, and the others hit the application.
 const ROUND: u64 = 3;
@@ -16,11 +18,11 @@ pub(super) fn traffic(turn: u64, count: usize) -> usize {
 
 pub(super) fn steps(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
     let mut draw = Draw { dice: Dice::new(seed, "hunt"), subject };
-    let in_turn = |all: &[String], turn: u64| Some(all[turn.checked_rem(all.len() as u64)? as usize].clone());
+    let in_turn = |all: &[Episode], turn: u64| Some(all[turn.checked_rem(all.len() as u64)? as usize].clone());
 
     // A system has more episodes than a short hunt has runs, so each run takes one of its own and one of Kafka.
     let of_system = in_turn(&subject.system.episodes(&mut draw.dice, subject.may_restart), turn);
-    let mut steps = subject.parse(of_system.as_deref().unwrap_or_default());
+    let mut steps = of_system.clone().unwrap_or_default();
     if turn % ROUND == ROUND - 1
         && let Some(of_cluster) = draw.of_cluster(turn / ROUND).filter(|steps| !steps.is_empty())
     {
@@ -29,7 +31,7 @@ pub(super) fn steps(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
 
     let (episodes, turn) = (draw.episodes(), turn - turn / ROUND);
     let Some(first) = in_turn(&episodes, turn) else { return steps };
-    steps.extend(subject.parse(&first));
+    steps.extend(first.iter().cloned());
 
     // A fatal error means that the request had no effect. That can be false if another fault has caused a retry.
     let is_fatal = |step: &Step| matches!(&step.action, Action::RefuseRequests(fault) if !fault.error.is_retriable());
@@ -40,11 +42,11 @@ pub(super) fn steps(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
         draw.dice.pick(episodes).filter(|second| *second != first)
     } else if subject.is_simulated && turn >= 12 && draw.dice.percent(35) {
         // What a client does after a failover depends on which broker takes over, so a hunt needs many of them.
-        draw.stop_broker("crash", SHORT)
+        draw.stop_broker(Action::Crash, SHORT)
     } else {
         None
     };
-    steps.extend(subject.parse(&second.unwrap_or_default()).into_iter().filter(|step| !is_fatal(step)));
+    steps.extend(second.into_iter().flatten().filter(|step| !is_fatal(step)));
     steps
 }
 
@@ -52,29 +54,34 @@ pub(super) fn steps(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
 pub(super) fn kinds(subject: &Subject) -> Vec<&'static str> {
     let mut draw = Draw { dice: Dice::new(0, "kinds"), subject };
     let episodes = [draw.episodes(), subject.system.episodes(&mut draw.dice, subject.may_restart)].concat();
-    let steps = episodes.iter().flat_map(|episode| subject.parse(episode));
-    steps.map(|step| step.action.word()).chain(passing::words()).chain(["power-loss"]).collect()
+    episodes.iter().flatten().map(|step| step.action.word()).chain(passing::words()).chain(["power-loss"]).collect()
 }
 
 /// A rolling upgrade that begins at an early request. It ends with the features, with a rollback, or after the first broker.
 pub(super) fn upgrade(seed: u64, subject: &Subject) -> Vec<Step> {
-    const ALL: &str = "{ nodes = ['any broker', 'any controller'], pause = '0s' }";
     let mut draw = Draw { dice: Dice::new(seed, "upgrade"), subject };
     let Some((api, nth)) = draw.request(&WORK).or_else(|| draw.request(&[Fetch, Metadata])) else { return Vec::new() };
-    let actions = match draw.dice.between(1, 3) {
-        1 => vec![format!("rolling-upgrade = {ALL}"), "upgrade-features = {}".to_owned()],
-        2 => ["upgrade", "rollback"].map(|word| format!("{word} = {{ node = 'event-node' }}")).into(),
-        _ => vec!["upgrade = { node = 'event-node' }".to_owned()],
+    let all = RollingRestart {
+        nodes: Targets(vec![Target::AnyBroker, Target::AnyController]),
+        pause: SimDuration::default(),
     };
-    subject.parse(&actions.iter().map(|action| Moment::Request(api, nth.div_ceil(4)).step(action)).collect::<String>())
+    let first = NodeOnly { node: Target::EventNode };
+    let actions = match draw.dice.between(1, 3) {
+        1 => vec![Action::RollingUpgrade(all), Action::UpgradeFeatures(NoArguments {})],
+        2 => vec![Action::Upgrade(first.clone()), Action::Rollback(first)],
+        _ => vec![Action::Upgrade(first)],
+    };
+    actions.into_iter().map(|action| Moment::Request(api, nth.div_ceil(4)).step(action)).collect()
 }
 
 /// Delays for the threads of a Java application, in each second run.
-pub(super) fn thread_delays(seed: u64, k: u64, subject: &Subject) -> Vec<Step> {
+pub(super) fn thread_delays(seed: u64, k: u64) -> Option<Step> {
     // Longer delays get fewer sites, so that the application still does its work.
-    let (delays, one_in) = Dice::new(seed, "threads").of([("5ms", 2), ("20ms", 2), ("20ms", 4), ("100ms", 8)]);
-    let step = format!("[[step]]\nat = '0s'\nslow-command = {{ delays = '{delays}', one-in = {one_in} }}\n");
-    if k % 2 == 1 { subject.parse(&step) } else { Vec::new() }
+    let (millis, one_in) = Dice::new(seed, "threads").of([(5, 2), (20, 2), (20, 4), (100, 8)]);
+    let mut fault = CommandDelays::new(None, None, None);
+    fault.threads.delays = Some(SimDuration::from_millis(millis));
+    fault.threads.one_in = Some(one_in);
+    (k % 2 == 1).then(|| crate::steps::at(SimDuration::default(), Action::SlowCommand(fault)))
 }
 
 #[cfg(test)]

@@ -1,56 +1,70 @@
 //! The faults that hit an application, or its requests.
 
 use super::aim::Moment::{Request, Response};
-use super::aim::{COMMITS, Draw, WORK, WRITES};
-use super::lengths::{BEYOND_DELIVERY, BEYOND_SESSION, DOWN, GRACE, LONG_OUTAGE, WITHIN_TRANSACTION};
+use super::aim::{COMMITS, Draw, Episode, WORK, WRITES};
+use super::lengths::{BEYOND_DELIVERY, BEYOND_SESSION, DOWN, GRACE, LONG_OUTAGE, SHORT, WITHIN_TRANSACTION};
+use crate::steps::{self, command_down, command_pause};
 use broker_types::ErrorCode::{NotEnoughReplicas, NotLeaderOrFollower};
 use broker_wire::ApiKey::{self, *};
-use scenarios_file::API_ERRORS;
+use scenarios_file::{
+    API_ERRORS, Action, CommandDelays, NoArguments, RefuseRequests, RequestFault, SimDuration, Target,
+};
 
-/// Returns steps in TOML; `None` if the application sends no request that it needs.
-type Episode = fn(&mut Draw<'_>) -> Option<String>;
+/// A kind of episode. `draw` returns `None` if the application sends no request that the episode needs.
+struct Kind {
+    draw: fn(&mut Draw<'_>) -> Option<Episode>,
+    /// The command must be able to start again.
+    needs_restart: bool,
+}
 
-/// Each with whether the command must be able to start again.
-const EPISODES: [(Episode, bool); 21] = [
-    (|draw| draw.lose("response", &WRITES), false),
-    (|draw| draw.kill_with_unsent_records(false), true),
-    (|draw| draw.refuse(&WRITES, Refusal::Fatal), true),
+const fn survivable(draw: fn(&mut Draw<'_>) -> Option<Episode>) -> Kind {
+    Kind { draw, needs_restart: false }
+}
+
+const fn with_restart(draw: fn(&mut Draw<'_>) -> Option<Episode>) -> Kind {
+    Kind { draw, needs_restart: true }
+}
+
+const EPISODES: [Kind; 21] = [
+    survivable(|draw| draw.lose(Action::DropResponse, &WRITES)),
+    with_restart(|draw| draw.kill_with_unsent_records(false)),
+    with_restart(|draw| draw.refuse(&WRITES, Refusal::Fatal)),
     // Three in a row get each kind of traffic, which decides what a commit covers.
-    (|draw| draw.after(&COMMITS, &stop("kill")), true),
-    (|draw| draw.after(&COMMITS, &stop("kill")), true),
-    (|draw| draw.after(&COMMITS, &stop("kill")), true),
-    (|draw| draw.after(&WRITES, &stop("kill")), true),
-    (|draw| draw.kill_before_commit(), true),
-    (|draw| draw.refuse_each(Refusal::AfterEffect), false),
+    with_restart(|draw| draw.after(&COMMITS, kill())),
+    with_restart(|draw| draw.after(&COMMITS, kill())),
+    with_restart(|draw| draw.after(&COMMITS, kill())),
+    with_restart(|draw| draw.after(&WRITES, kill())),
+    with_restart(|draw| draw.kill_before_commit()),
+    survivable(|draw| draw.refuse_each(Refusal::AfterEffect)),
     // These three have a rebalance, so each kind of traffic gets one. Only a backlog fills the buffers of an application.
-    (|draw| draw.lose_request_and_pause().map(|steps| draw.add_rebalance(steps)), false),
-    (|draw| draw.rebalance(), true),
-    (|draw| draw.refuse_each(Refusal::Passing).map(|steps| draw.add_rebalance(steps)), false),
-    (|draw| draw.during_work(&stop("kill")), true),
-    (|draw| draw.refuse(&COMMITS, Refusal::Fatal), true),
-    (|draw| draw.lose("response", &COMMITS), false),
-    (|draw| draw.before(&WORK, &format!("skip-time = {{ by = '{DOWN}' }}")), true),
-    (|draw| draw.before(&WORK, &stop("restart")), true),
-    (|draw| draw.kill_with_unsent_records(true), true),
-    (|draw| draw.refuse(ApiKey::ALL, Refusal::Fatal), true),
-    (|draw| draw.during_work(&stop("kill")), true),
-    (|draw| draw.before(&[], &stop("kill")), true),
+    survivable(|draw| draw.lose_request_and_pause().map(|steps| draw.add_rebalance(steps))),
+    with_restart(|draw| draw.rebalance()),
+    survivable(|draw| draw.refuse_each(Refusal::Passing).map(|steps| draw.add_rebalance(steps))),
+    with_restart(|draw| draw.during_work(kill())),
+    with_restart(|draw| draw.refuse(&COMMITS, Refusal::Fatal)),
+    survivable(|draw| draw.lose(Action::DropResponse, &COMMITS)),
+    with_restart(|draw| draw.before(&WORK, Action::skip_time(DOWN))),
+    with_restart(|draw| draw.before(&WORK, Action::RestartCommand(command_down(DOWN)))),
+    with_restart(|draw| draw.kill_with_unsent_records(true)),
+    with_restart(|draw| draw.refuse(ApiKey::ALL, Refusal::Fatal)),
+    with_restart(|draw| draw.during_work(kill())),
+    with_restart(|draw| draw.before(&[], kill())),
 ];
 
 /// Further episodes inside the simulated world. One at a request hits the instance that has sent it.
-const OF_GUESTS: [(Episode, bool); 12] = [
-    (|draw| draw.slow(true, false), false),
-    (|draw| draw.after(&COMMITS, &stop("power-off")), true),
-    (|draw| draw.outlast_delivery(), true),
-    (|draw| draw.slow(false, true), false),
-    (|draw| draw.stop_with_unsent_records(), true),
-    (|draw| draw.after(&WRITES, &format!("pause-command = {{ for = '{WITHIN_TRANSACTION}' }}")), true),
-    (|draw| draw.slow(true, true), false),
-    (|draw| draw.during_work(&stop("power-off")), true),
-    (|draw| draw.after(&WORK, &format!("pause-command = {{ for = '{BEYOND_SESSION}' }}")), true),
-    (|draw| draw.before(&WORK, &format!("isolate-command = {{ for = '{BEYOND_SESSION}' }}")), true),
-    (|draw| draw.after(&WORK, &stop("power-off")), true),
-    (|draw| draw.before(&WORK, &format!("isolate-command = {{ for = '{WITHIN_TRANSACTION}' }}")), true),
+const OF_GUESTS: [Kind; 12] = [
+    survivable(|draw| draw.slow(true, false)),
+    with_restart(|draw| draw.after(&COMMITS, power_off())),
+    with_restart(|draw| draw.outlast_delivery()),
+    survivable(|draw| draw.slow(false, true)),
+    with_restart(|draw| draw.stop_with_unsent_records()),
+    with_restart(|draw| draw.after(&WRITES, Action::PauseCommand(command_pause(WITHIN_TRANSACTION)))),
+    survivable(|draw| draw.slow(true, true)),
+    with_restart(|draw| draw.during_work(power_off())),
+    with_restart(|draw| draw.after(&WORK, Action::PauseCommand(command_pause(BEYOND_SESSION)))),
+    with_restart(|draw| draw.before(&WORK, Action::IsolateCommand(command_pause(BEYOND_SESSION)))),
+    with_restart(|draw| draw.after(&WORK, power_off())),
+    with_restart(|draw| draw.before(&WORK, Action::IsolateCommand(command_pause(WITHIN_TRANSACTION)))),
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,102 +77,119 @@ enum Refusal {
     Fatal,
 }
 
-fn stop(how: &str) -> String {
-    format!("{how}-command = {{ down = '{DOWN}' }}")
+pub(super) fn kill() -> Action {
+    Action::KillCommand(command_down(DOWN))
+}
+
+fn power_off() -> Action {
+    Action::PowerOffCommand(command_down(DOWN))
+}
+
+fn hold_writes(lasts: SimDuration) -> Action {
+    Action::hold_requests(steps::api(Produce), lasts)
+}
+
+/// The request that has fired the step.
+fn this_request(api: ApiKey) -> RequestFault {
+    RequestFault { api: steps::api(api), node: Target::EventNode, nth: 1 }
 }
 
 impl Draw<'_> {
     /// Draws each episode that fits the application. Their number does not depend on the seed.
-    pub(super) fn episodes(&mut self) -> Vec<String> {
+    pub(super) fn episodes(&mut self) -> Vec<Episode> {
         let subject = self.subject;
         let all = EPISODES.iter().chain(if subject.is_simulated { &OF_GUESTS[..] } else { &[] });
-        all.filter(|(_, restarts)| subject.may_restart || !restarts).filter_map(|(episode, _)| episode(self)).collect()
+        all.filter(|kind| subject.may_restart || !kind.needs_restart).filter_map(|kind| (kind.draw)(self)).collect()
     }
 
-    fn lose(&mut self, message: &str, apis: &[ApiKey]) -> Option<String> {
+    fn lose(&mut self, loss: fn(RequestFault) -> Action, apis: &[ApiKey]) -> Option<Episode> {
         let (api, nth) = self.request(apis)?;
-        Some(Request(api, nth).step(&format!("drop-{message} = {{ api = '{}', node = 'event-node' }}", api.name())))
+        Some(vec![Request(api, nth).step(loss(this_request(api)))])
     }
 
-    fn refuse(&mut self, apis: &[ApiKey], kind: Refusal) -> Option<String> {
+    fn refuse(&mut self, apis: &[ApiKey], kind: Refusal) -> Option<Episode> {
         let is_fatal = kind == Refusal::Fatal;
-        let is_late = kind == Refusal::AfterEffect;
+        let after_effect = kind == Refusal::AfterEffect;
         let mut pairs = Vec::new();
         for api in apis.iter().filter(|api| self.subject.uses(**api)) {
             let Some(row) = API_ERRORS.iter().find(|row| row.api == api.name()) else { continue };
             // A producer without a transactional id has no coordinator that could move.
             let in_doubt = if *api == InitProducerId && !self.subject.uses(EndTxn) { &[] } else { row.in_doubt };
-            let errors = in_doubt.iter().chain(if is_late { &[] } else { row.without_effect });
+            let errors = in_doubt.iter().chain(if after_effect { &[] } else { row.without_effect });
             let errors = errors.filter(|error| self.subject.can_get(*api, **error));
-            pairs.extend(errors.filter(|error| error.is_retriable() != is_fatal).map(|error| (*api, error.name())));
+            pairs.extend(errors.filter(|error| error.is_retriable() != is_fatal).map(|error| (*api, *error)));
         }
 
         let (api, error) = self.dice.pick(pairs)?;
-        let times = if is_fatal { 1 } else { self.dice.between(1, 4) };
-        let fields = format!("api = '{}', error = '{error}', times = {times}, after-effect = {is_late}", api.name());
-        self.before(&[api], &format!("refuse-requests = {{ {fields} }}"))
+        let times = if is_fatal { 1 } else { self.dice.between(1, 4) as u32 };
+        let mut refusal = RefuseRequests::new(steps::api(api), error, times);
+        refusal.after_effect = after_effect;
+        self.before(&[api], Action::RefuseRequests(refusal))
     }
 
     /// An error for each API in one run, because a hunt has fewer runs than Kafka has errors.
-    fn refuse_each(&mut self, kind: Refusal) -> Option<String> {
-        let steps: String = self.subject.apis().into_iter().filter_map(|api| self.refuse(&[api], kind)).collect();
-        (!steps.is_empty()).then_some(steps)
+    fn refuse_each(&mut self, kind: Refusal) -> Option<Episode> {
+        let each = self.subject.apis().into_iter().filter_map(|api| self.refuse(&[api], kind));
+        Some(each.flatten().collect::<Episode>()).filter(|steps| !steps.is_empty())
     }
 
     /// From the first request on, because a race can be anywhere.
-    fn slow(&mut self, has_timers: bool, has_stalls: bool) -> Option<String> {
+    fn slow(&mut self, has_timers: bool, has_stalls: bool) -> Option<Episode> {
         self.moment()?;
-        let timers = if has_timers { self.dice.of(["50us", "1ms", "20ms"]) } else { "0s" };
-        let stalls = if has_stalls { self.dice.of(["2ms", "20ms", "100ms"]) } else { "0s" };
-        Some(format!("[[step]]\nat = '0s'\nslow-command = {{ timers = '{timers}', stalls = '{stalls}' }}\n"))
+        let timer_micros = if has_timers { self.dice.of([50, 1000, 20_000]) } else { 0 };
+        let stall_millis = if has_stalls { self.dice.of([2, 20, 100]) } else { 0 };
+        let timers = SimDuration::from_nanos(timer_micros * 1000);
+        let delays = CommandDelays::new(Some(timers), Some(SimDuration::from_millis(stall_millis)), None);
+        Some(vec![steps::at(SimDuration::default(), Action::SlowCommand(delays))])
     }
 
     /// The producer's retries fail until it gives up.
-    fn outlast_delivery(&mut self) -> Option<String> {
+    fn outlast_delivery(&mut self) -> Option<Episode> {
         let error =
             if self.subject.can_get(Produce, NotEnoughReplicas) { NotEnoughReplicas } else { NotLeaderOrFollower };
-        let refusal = format!("api = 'Produce', error = '{}', times = 1000000", error.name());
         let (api, nth) = self.request(&WRITES)?;
-        Some(Request(api, nth).step(&format!("refuse-requests = {{ {refusal}, for = '{BEYOND_DELIVERY}' }}")))
+        let mut refusal = RefuseRequests::new(steps::api(api), error, 1_000_000);
+        refusal.lasts = Some(BEYOND_DELIVERY);
+        Some(vec![Request(api, nth).step(Action::RefuseRequests(refusal))])
     }
 
     /// Records wait for longer than a framework's own grace period, which ends before the platform's.
-    fn stop_with_unsent_records(&mut self) -> Option<String> {
+    fn stop_with_unsent_records(&mut self) -> Option<Episode> {
         let (api, nth) = self.request(&WRITES)?;
-        let hold = format!("hold-requests = {{ api = 'Produce', for = '{}s' }}", LONG_OUTAGE.as_secs());
-        let restart = format!("restart-command = {{ grace = '{GRACE}', down = '80s' }}");
-        Some(Request(api, nth).step(&hold) + &Request(api, nth).step(&restart))
+        let mut restart = command_down(SimDuration::from_secs(80));
+        restart.grace = Some(GRACE);
+        let actions = [hold_writes(LONG_OUTAGE.into()), Action::RestartCommand(restart)];
+        Some(actions.map(|action| Request(api, nth).step(action)).into())
     }
 
     /// Early, because the application notices it only with its next heartbeat.
-    fn rebalance(&mut self) -> Option<String> {
+    fn rebalance(&mut self) -> Option<Episode> {
         self.request(&[JoinGroup, ConsumerGroupHeartbeat])?;
         // At a commit, the work is done.
         let (api, nth) = self.request(&WRITES).or_else(|| self.request(&WORK)).or_else(|| self.request(&[Fetch]))?;
-        Some(Request(api, nth.div_ceil(3)).step("rebalance = {}"))
+        Some(vec![Request(api, nth.div_ceil(3)).step(Action::Rebalance(NoArguments {}))])
     }
 
-    fn add_rebalance(&mut self, mut steps: String) -> String {
+    fn add_rebalance(&mut self, mut steps: Episode) -> Episode {
         if self.subject.may_restart {
-            steps.extend(self.rebalance());
+            steps.extend(self.rebalance().unwrap_or_default());
         }
         steps
     }
 
-    fn lose_request_and_pause(&mut self) -> Option<String> {
-        let lost = self.lose("request", &WORK).unwrap_or_default();
-        Some(lost + &self.after(&WORK, "pause-command = { for = '2s' }")?)
+    fn lose_request_and_pause(&mut self) -> Option<Episode> {
+        let lost = self.lose(Action::DropRequest, &WORK).unwrap_or_default();
+        Some([lost, self.after(&WORK, Action::PauseCommand(command_pause(SHORT.into())))?].concat())
     }
 
     /// The work is done, but the commit never arrives. Without its loss, the request would still leave the kernel's buffer.
-    fn kill_before_commit(&mut self) -> Option<String> {
+    fn kill_before_commit(&mut self) -> Option<Episode> {
         let (api, nth) = self.request(&COMMITS)?;
-        let lose = format!("drop-request = {{ api = '{}', node = 'event-node' }}", api.name());
-        Some(Request(api, nth).step(&lose) + &Request(api, nth).step(&format!("kill-command = {{ down = '{DOWN}' }}")))
+        Some([Action::DropRequest(this_request(api)), kill()].map(|action| Request(api, nth).step(action)).into())
     }
 
     /// Records wait, and the command dies at the response to a commit.
-    fn kill_with_unsent_records(&mut self, is_long: bool) -> Option<String> {
+    fn kill_with_unsent_records(&mut self, is_long: bool) -> Option<Episode> {
         let (api, nth) = self.request(&COMMITS).filter(|_| self.subject.uses(Produce))?;
         // With so few commits, they are automatic ones, which come every five seconds.
         let seconds = if is_long {
@@ -168,13 +199,12 @@ impl Draw<'_> {
         } else {
             2
         };
-        let hold = format!("hold-requests = {{ api = 'Produce', for = '{seconds}s' }}");
-        let hold = match nth {
+        let start = match nth {
             // A producer that lingers sends its records after the commit has left.
-            _ if !is_long && self.dice.percent(50) => Request(api, nth).step(&hold),
-            1 => Request(Produce, 1).step(&hold),
-            _ => Response(api, nth - 1).step(&hold),
+            _ if !is_long && self.dice.percent(50) => Request(api, nth),
+            1 => Request(Produce, 1),
+            _ => Response(api, nth - 1),
         };
-        Some(hold + &Response(api, nth).step(&format!("kill-command = {{ down = '{DOWN}' }}")))
+        Some(vec![start.step(hold_writes(SimDuration::from_secs(seconds))), Response(api, nth).step(kill())])
     }
 }

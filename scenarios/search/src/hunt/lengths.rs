@@ -4,16 +4,16 @@ use scenarios_file::SimDuration;
 use std::time::Duration;
 
 /// How long a stopped command stays down: until its sessions have ended. That time passes at full speed.
-pub(super) const DOWN: &str = "50s";
+pub(super) const DOWN: SimDuration = SimDuration::from_secs(50);
 
 /// Longer than the default `request.timeout.ms` of clients, on their own clocks.
 pub(super) const LONG_OUTAGE: Duration = Duration::from_secs(35);
 
 /// Longer than the default delivery timeouts: 120 s in Java, and 300 s in librdkafka.
-pub(super) const BEYOND_DELIVERY: &str = "330s";
+pub(super) const BEYOND_DELIVERY: SimDuration = SimDuration::from_secs(330);
 
 /// What Kubernetes leaves between SIGTERM and SIGKILL.
-pub(super) const GRACE: &str = "30s";
+pub(super) const GRACE: SimDuration = SimDuration::from_secs(30);
 
 /// How long an instance stands still or is cut off: it loses its partitions, and it returns as a zombie.
 pub(super) const BEYOND_SESSION: SimDuration = SimDuration::from_secs(70);

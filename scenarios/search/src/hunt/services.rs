@@ -1,11 +1,17 @@
 //! The faults of a system. They fire at the messages that its services sent to each other in a run without faults.
 
+use super::aim::Episode;
 use super::lengths::{BEYOND_SESSION, DOWN};
+use crate::steps::{self, command_down, command_pause, node_fault};
 use crate::swarm::Dice;
 use scenarios_application::outside::Conversations;
+use scenarios_file::{Action, CommandDelays, CommandDown, CommandPause, Event, EventKind, NoArguments};
+use scenarios_file::{NodeFault, SimDuration, Step, Target};
 
 /// The protocols are unknown, so a fault comes at this many messages. One of them is then likely to be that of a commit.
 const SHOTS: u64 = 3;
+/// How long a service stays down after a fault at a message.
+const RESTART: SimDuration = SimDuration::from_secs(5);
 
 /// What the run without faults has shown.
 #[derive(Default)]
@@ -18,40 +24,38 @@ pub(super) struct System {
 /// The messages in one direction: their sender, their receiver, and their number.
 type Way<'a> = (&'a str, &'a str, u64);
 
-fn at((from, to, _): Way<'_>, nth: u64, action: &str) -> String {
-    format!("[[step]]\non = {{ event = 'message', from = '{from}', to = '{to}', nth = {nth} }}\n{action}\n")
+fn at((from, to, _): Way<'_>, nth: u64, action: &Action) -> Step {
+    let event = Event { from: Some(from.to_owned()), to: Some(to.to_owned()), ..steps::event(EventKind::Message, nth) };
+    steps::on(event, action.clone())
 }
 
 /// One shot in each part of the conversation, because the last ones can be polls that find nothing.
-fn spread(dice: &mut Dice, way: Way<'_>, shots: u64, action: &str) -> String {
+fn spread(dice: &mut Dice, way: Way<'_>, shots: u64, action: &Action) -> Episode {
     let (count, shots) = (way.2.min(100_000), shots.min(way.2));
     (0..shots).map(|shot| at(way, dice.between(1 + count * shot / shots, count * (shot + 1) / shots), action)).collect()
 }
 
 impl System {
-    /// Steps in TOML: first those for each pair of services, and then those for each host.
-    pub(super) fn episodes(&self, dice: &mut Dice, may_restart: bool) -> Vec<String> {
+    /// First the episodes for each pair of services, and then those for each host.
+    pub(super) fn episodes(&self, dice: &mut Dice, may_restart: bool) -> Vec<Episode> {
         let mut episodes = Vec::new();
         let may_end = |name: &String| may_restart && self.supervised.contains(name);
         for ((client, server), [requests, answers]) in &self.conversations {
             let (request, answer) = ((&**client, &**server, *requests), (&**server, &**client, *answers));
-            let late = format!("delay-message = {{ by = '{}' }}", dice.of(["2s", "12s"]));
-            episodes.push(spread(dice, answer, 2 * SHOTS, "cut-connection = {}"));
+            let late = Action::delay_message(SimDuration::from_secs(dice.of([2, 12])));
+            let cut = Action::CutConnection(NoArguments {});
+            episodes.push(spread(dice, answer, 2 * SHOTS, &cut));
             episodes.push(spread(dice, request, 2 * SHOTS, &late));
-            episodes.push(spread(dice, request, SHOTS, "cut-connection = {}"));
+            episodes.push(spread(dice, request, SHOTS, &cut));
 
             // The client has not acted on the answer yet, and the server must not forget what it has answered.
             if may_end(client) {
-                episodes.push(spread(dice, answer, SHOTS, &format!("pause-command = {{ for = '{BEYOND_SESSION}' }}")));
-                episodes.push(spread(dice, answer, SHOTS, "kill-command = { down = '5s' }"));
+                episodes.push(spread(dice, answer, SHOTS, &Action::PauseCommand(command_pause(BEYOND_SESSION))));
+                episodes.push(spread(dice, answer, SHOTS, &Action::KillCommand(command_down(RESTART))));
             }
             if may_end(server) {
-                episodes.push(spread(
-                    dice,
-                    answer,
-                    SHOTS,
-                    &format!("power-off-command = {{ service = '{server}', down = '5s' }}"),
-                ));
+                let loss = CommandDown::new(Some(RESTART), Some(server));
+                episodes.push(spread(dice, answer, SHOTS, &Action::PowerOffCommand(loss)));
             }
         }
 
@@ -64,27 +68,36 @@ impl System {
             for action in of_host(dice, service, may_restart) {
                 episodes.push(match way {
                     Some(way) => spread(dice, way, 1, &action),
-                    None => format!("[[step]]\nat = '{}ms'\n{action}\n", dice.between(0, 1000)),
+                    None => vec![steps::at(SimDuration::from_millis(dice.between(0, 1000)), action)],
                 });
             }
         }
-        episodes.retain(|text| !text.is_empty());
+        episodes.retain(|steps| !steps.is_empty());
         episodes
     }
 }
 
 /// A fault of the service's disk, and one of its network or its process.
-fn of_host(dice: &mut Dice, service: &str, may_restart: bool) -> [String; 2] {
-    let (named, hosts) = (format!("service = '{service}'"), format!("node = 'service({service})'"));
-    let disk = if may_restart { dice.of(["stall-disk", "full-disk", "write-error"]) } else { "stall-disk" };
-    let others = [
-        format!("isolate-command = {{ {named}, for = '12s' }}"),
-        format!("slow-command = {{ {named}, timers = '20ms', stalls = '20ms' }}"),
-        format!("isolate-command = {{ {named}, for = '{BEYOND_SESSION}' }}"),
-        format!("restart-command = {{ {named} }}"),
-        format!("kill-command = {{ {named}, down = '{DOWN}' }}"),
-        format!("power-off-command = {{ {named}, down = '{DOWN}' }}"),
+fn of_host(dice: &mut Dice, name: &str, may_restart: bool) -> [Action; 2] {
+    let of_disks: [fn(NodeFault) -> Action; 3] = [Action::StallDisk, Action::FullDisk, Action::WriteError];
+    let of_disk = if may_restart { dice.of(of_disks) } else { Action::StallDisk };
+
+    let pause = |lasts| CommandPause::new(lasts, Some(name));
+    let stop = |down| CommandDown::new(down, Some(name));
+    let late = Some(SimDuration::from_millis(20));
+    let mut others = vec![
+        Action::IsolateCommand(pause(Some(SimDuration::from_secs(12)))),
+        Action::SlowCommand(CommandDelays::new(late, late, Some(name))),
     ];
-    let other = dice.pick(others.into_iter().take(if may_restart { usize::MAX } else { 2 }));
-    [format!("{disk} = {{ {hosts}, for = '10s' }}"), other.unwrap_or_default()]
+    if may_restart {
+        others.extend([
+            Action::IsolateCommand(pause(Some(BEYOND_SESSION))),
+            Action::RestartCommand(stop(None)),
+            Action::KillCommand(stop(Some(DOWN))),
+            Action::PowerOffCommand(stop(Some(DOWN))),
+        ]);
+    }
+
+    let other = others.swap_remove(dice.between(1, others.len() as u64) as usize - 1);
+    [of_disk(node_fault(Target::Service(name.to_owned()), SimDuration::from_secs(10))), other]
 }

@@ -199,7 +199,7 @@ impl Source for Draws {
         }
         steps.extend(draw::steps(seed, turn, subject));
         if self.delays_threads {
-            steps.extend(draw::thread_delays(seed, turn, subject));
+            steps.extend(draw::thread_delays(seed, turn));
         }
         if scenario.cluster.software.has_upgrade() && !scenario.actions().any(|action| action.is_upgrade()) {
             steps.extend(draw::upgrade(seed, subject));

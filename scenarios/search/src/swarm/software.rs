@@ -47,7 +47,7 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
         draw.cluster.config.retain(|key, value| key != IDLE_INTERVAL || *value != ConfigValue::Integer(0));
     }
     if software.apache.is_some() && storm::is_storm(&draw) {
-        storm::add_apache_timers(&mut draw);
+        storm::add_apache_settings(&mut draw);
     }
     if software.apache.is_some() {
         draw.run.max_work = Some(APACHE_WORK);

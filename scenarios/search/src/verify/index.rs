@@ -1,4 +1,4 @@
-//! Which branches of Apache Kafka each dense scenario reaches. It only orders runs, so a stale index cannot change what one finds.
+//! Which branches of Apache Kafka each scenario of the set reaches. It only orders runs, so a stale index cannot change what one finds.
 
 use crate::explore::Record;
 use broker_types::lean::LeanSort;
@@ -14,10 +14,10 @@ const DIGITS: usize = 6;
 
 #[derive(Clone, Default)]
 pub struct Index {
-    /// At most 64.
+    /// At most 128.
     scenarios: Vec<Entry>,
     /// For the hash of each branch, one bit for each scenario that has reached it.
-    branches: BTreeMap<u32, u64>,
+    branches: BTreeMap<u32, u128>,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ struct Entry {
 struct File {
     scenarios: Vec<Entry>,
     /// For each set of scenarios, the hashes of its branches in a row.
-    branches: BTreeMap<u64, String>,
+    branches: BTreeMap<u128, String>,
 }
 
 impl Index {
@@ -43,11 +43,11 @@ impl Index {
                 branches.insert(u32::from_str_radix(str::from_utf8(hash).ok()?, 16).ok()?, scenarios);
             }
         }
-        (file.scenarios.len() <= u64::BITS as usize).then_some(Index { scenarios: file.scenarios, branches })
+        (file.scenarios.len() <= u128::BITS as usize).then_some(Index { scenarios: file.scenarios, branches })
     }
 
     fn encode(&self) -> serde_json::Result<String> {
-        let mut branches = BTreeMap::<u64, String>::new();
+        let mut branches = BTreeMap::<u128, String>::new();
         for (hash, scenarios) in &self.branches {
             let _ = write!(branches.entry(*scenarios).or_default(), "{hash:0DIGITS$x}");
         }
@@ -75,7 +75,7 @@ impl Index {
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        scenarios_file::kept_names("dense").all(|name| self.position(name).is_some())
+        super::kafka::names().all(|name| self.position(name).is_some())
     }
 
     fn position(&self, name: &str) -> Option<usize> {
@@ -95,7 +95,7 @@ impl Index {
     }
 
     pub(super) fn add(&mut self, record: &Record) {
-        if self.position(&record.scenario).is_none() && self.scenarios.len() < u64::BITS as usize {
+        if self.position(&record.scenario).is_none() && self.scenarios.len() < u128::BITS as usize {
             self.scenarios.push(Entry { name: record.scenario.clone(), ..Entry::default() });
         }
         let Some(position) = self.position(&record.scenario) else { return };
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shipped_index_is_small_and_has_each_dense_scenario() {
+    fn the_shipped_index_is_small_and_has_each_scenario_of_the_set() {
         assert!(Index::shipped().is_complete() && SHIPPED.len() < 1_000_000);
     }
 }

@@ -1,10 +1,14 @@
 //! `trial verify`: a kept set of scenarios with fresh seeds, and one verdict.
 
 mod index;
+mod kafka;
+mod removed;
 mod set;
 mod verdict;
 
 pub use index::Index;
+pub(crate) use kafka::CRASHES;
+pub use kafka::kafka_scenarios;
 pub use set::Set;
 pub use verdict::Parts;
 

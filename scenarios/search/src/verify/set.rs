@@ -5,7 +5,8 @@
 //! gives the same answer. Deadlines are never extended. A run that finishes but is inconclusive is retried with up to
 //! three other seeds.
 
-use super::Index;
+use super::removed::RemovedConditions;
+use super::{Index, kafka};
 use crate::corpus::Search;
 use crate::explore::{Demands, Named, Part, Plan, Record, Source, interleaved, seed_of};
 use crate::swarm;
@@ -14,6 +15,7 @@ use scenarios_application::outside::Finished;
 use scenarios_file::{CatalogEntry, Software, kept_names};
 use scenarios_spec::RunSpec;
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The folders of kept scenarios, each with its part and the number of seeds on our broker.
@@ -23,8 +25,6 @@ const KEPT: [(&str, Part, usize); 4] =
 const FIRST: &str = include_str!("../../../kept/first.txt");
 /// The runs that must be equal in two processes: on our broker, and on Apache Kafka.
 const COMPARED: [usize; 2] = [10, 3];
-/// This many scenarios that reach a patch get two more seeds before the others, and one after them.
-const DIRECTED: usize = 6;
 /// No kept scenario has an upgrade. These draws find a failure of one in ten with a probability of 95 %.
 const UPGRADE_DRAWS: usize = 30;
 /// The runs with a corpus on our broker.
@@ -45,6 +45,8 @@ pub struct Set {
     /// It chooses the fresh draws.
     pub search: Option<Arc<Search>>,
     index: Mutex<Index>,
+    order: kafka::Order,
+    removed: Option<RemovedConditions>,
 }
 
 fn of_part<T: ToString>(part: Part, names: impl IntoIterator<Item = T>) -> Runs {
@@ -89,23 +91,19 @@ fn for_upgrade() -> Runs {
     written.chain(of_part(Part::Swarm, [swarm::NAME; UPGRADE_DRAWS])).collect()
 }
 
-fn for_patch(index: &Index, near_changes: &[(u32, u32)]) -> Runs {
-    let mut ranked = index.ranked(near_changes);
-    ranked.retain(|name| kept_names("dense").any(|kept| kept == *name));
-    let best = &ranked[..ranked.len().min(DIRECTED)];
-    let others: Vec<&str> = kept_names("dense").filter(|name| !ranked.contains(name)).collect();
-    of_part(Part::Catalog, [best, best, &ranked, &others, best].concat())
-}
-
 impl Set {
     /// The shipped index orders the runs until `index` is complete. Most branches keep their hashes in another version.
     pub fn new(software: &Software, index: Index, campaign: u64, bug: Option<Bug>) -> Self {
-        let near_changes = software.apache.as_ref().and_then(|kafka| Some(&kafka.agent.as_ref()?.near_changes[..]));
+        let order = match &software.apache {
+            Some(_) if software.has_upgrade() => kafka::Order::default(),
+            Some(_) if index.is_complete() => kafka::Order::new(software, &index),
+            Some(_) => kafka::Order::new(software, &Index::shipped()),
+            None => kafka::Order::default(),
+        };
         let mut runs = match &software.apache {
             None => on_own_broker(),
             Some(_) if software.has_upgrade() => for_upgrade(),
-            Some(_) if index.is_complete() => for_patch(&index, near_changes.unwrap_or_default()),
-            Some(_) => for_patch(&Index::shipped(), near_changes.unwrap_or_default()),
+            Some(_) => of_part(Part::Catalog, order.names()),
         };
 
         let mut scenarios = BTreeMap::from([(swarm::NAME.to_owned(), Named::swarm().on(software))]);
@@ -122,8 +120,24 @@ impl Set {
         let compared = COMPARED[usize::from(software.apache.is_some())];
         let sample = runs.iter().step_by((runs.len() / compared).max(1)).take(compared).map(|(_, name)| name);
         runs.extend(of_part(Part::Determinism, sample));
-        let left_out = all - scenarios.len();
-        Set { software: software.clone(), campaign, bug, scenarios, runs, left_out, search: None, index: index.into() }
+        let left_out = all - scenarios.len() + order.left_out;
+        Set {
+            software: software.clone(),
+            campaign,
+            bug,
+            scenarios,
+            runs,
+            left_out,
+            search: None,
+            index: index.into(),
+            order,
+            removed: None,
+        }
+    }
+
+    /// Repeats the first runs on the baseline, to watch the conditions that the patch has removed.
+    pub fn watch_removed_conditions(&mut self, baseline: &Software) {
+        self.removed = RemovedConditions::new(&self.software, baseline);
     }
 
     /// See [`Named::run_to_end`].
@@ -139,6 +153,7 @@ impl Set {
             runs: parts.collect(),
             checks: checks.map(|check| check.id.to_owned()).collect(),
             left_out: self.left_out as u64,
+            removed_places: self.removed.as_ref().map(|removed| removed.places.clone()).unwrap_or_default(),
             ..Demands::default()
         }
     }
@@ -189,10 +204,27 @@ impl Set {
 
 impl Source for Set {
     fn spec(&self, k: u64) -> RunSpec {
-        match self.guided(k) {
-            Some((search, k)) => search.spec(k),
-            None => self.scenarios[self.name_of(k)].spec(seed_of(self.campaign, k), self.bug),
+        if let Some((search, k)) = self.guided(k) {
+            return search.spec(k);
         }
+        let mut spec = self.scenarios[self.name_of(k)].spec(seed_of(self.campaign, k), self.bug);
+        spec.add_crashes_at_change(self.order.crashes(k));
+        spec
+    }
+
+    fn follow_up(
+        &self,
+        record: &mut Record,
+        spec: &RunSpec,
+        run: &dyn Fn(RunSpec) -> io::Result<Record>,
+    ) -> io::Result<()> {
+        if let Some(removed) = &self.removed
+            && record.k < kafka::DIRECTED as u64
+            && let Some(twin) = removed.run_for(spec)
+        {
+            removed.add(record, &run(twin)?);
+        }
+        Ok(())
     }
 
     fn complete(&self, record: &mut Record, spec: &RunSpec, run: Option<Finished>) {
@@ -235,14 +267,5 @@ mod tests {
     fn the_listed_scenarios_exist_and_run_first() {
         let runs = on_own_broker();
         assert!(FIRST.lines().eq(runs.iter().take(FIRST.lines().count()).map(|(_, name)| name)));
-    }
-
-    #[test]
-    fn a_patch_gets_each_dense_scenario_and_first_those_that_reach_it() {
-        let mut index = Index::default();
-        index.add(&Record { scenario: "dense-retention".to_owned(), branches: vec![7], ..Record::default() });
-        let runs = for_patch(&index, &[(7, 1)]);
-        assert!(runs[..3].iter().all(|(_, name)| name == "dense-retention"));
-        assert_eq!(runs.len(), kept_names("dense").count() + 3);
     }
 }

@@ -131,3 +131,16 @@ fn a_hunt_returns_only_errors_that_kafka_can_return_for_those_requests() {
         assert!(errors.contains(&expected), "{expected:?} is not in {errors:?}");
     }
 }
+
+#[test]
+fn the_parser_accepts_each_drawn_step_and_reads_it_unchanged() {
+    let conversations = [(("a".into(), "b".into()), [9, 1])].into();
+    let system = System { conversations, supervised: vec!["a".into(), "b".into(), "c".into()] };
+    let subject = Subject { system, ..subject(ApiKey::ALL, REPLICATED) };
+    for seed in 0..100 {
+        let steps = [steps(seed, seed, &subject), upgrade(seed, &subject), Vec::from_iter(thread_delays(seed, seed))];
+        let scenario = scenarios_file::Scenario { steps: steps.concat(), ..subject.scenario.clone() };
+        let read = scenarios_file::parse_for(scenarios_file::ClientKind::Outside, "hunt", &scenario.to_toml());
+        assert_eq!(read.unwrap().steps, scenario.steps);
+    }
+}

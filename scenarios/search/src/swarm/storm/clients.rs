@@ -19,7 +19,8 @@ impl Storm {
         if self.dice.percent(25) {
             workloads.push("query = { clients = 1, rate = '5/s' }".to_owned());
         }
-        self.append(&format!("\n[[workload]]\n{}\n", workloads.join("\n[[workload]]\n")));
+        let text = format!("{}\n[[workload]]\n{}\n", self.scenario.to_toml(), workloads.join("\n[[workload]]\n"));
+        self.scenario = scenarios_file::parse(crate::swarm::NAME, &text).unwrap_or_else(|errors| panic!("{errors}"));
     }
 
     fn workload(&self, word: &str, fields: &str) -> String {

@@ -2,8 +2,13 @@
 
 use super::super::safety::Safety;
 use super::{GROUP, Kind, Storm, TOPIC};
-use scenarios_file::{GroupProtocol, Workload};
-use std::fmt::Write;
+use crate::steps::{self, node_down, node_fault};
+use broker_types::TopicPartition;
+use broker_wire::ApiKey::{self, *};
+use scenarios_file::{Action, AddPartitions, AlterConfig, Config, ConfigValue, ControllerOnly, DelayedRequestFault};
+use scenarios_file::{EventKind, FeatureLevel, GroupCrash, GroupOnly, GroupPause, GroupProtocol, Partition};
+use scenarios_file::{PartitionName, PartitionOneWay, PartitionOnly, ProducerCrash, ProducerPause, Reassign};
+use scenarios_file::{RequestFault, SimDuration, Step, Target, Workload};
 
 /// What can happen in one turn of a storm.
 #[derive(Clone, Copy)]
@@ -18,8 +23,12 @@ enum Gust {
     UnseenChange,
 }
 
-/// A step without its trigger, and its distance from the start of its turn in milliseconds.
-type Timed = (u64, String);
+/// An action, and its distance from the start of its turn in milliseconds.
+type Timed = (u64, Action);
+
+fn setting(key: &str, value: u64) -> Config {
+    [(key.to_owned(), ConfigValue::Integer(value as i64))].into()
+}
 
 impl Storm {
     pub(super) fn add_faults(&mut self) {
@@ -38,31 +47,40 @@ impl Storm {
         }
 
         // The clients need some time for their first records.
-        let (mut steps, mut at) = (String::new(), self.millis(200));
-        let end = self.scenario.run.duration.0.as_millis() as u64;
-        while at < end {
+        let mut at = self.millis(200);
+        while at < self.end_ms() {
             let (gust, _) = mixture[self.dice.weighted(&mixture.map(|(_, weight)| weight)).unwrap_or(0)];
-            for (after, action) in self.gust(gust, &requests).into_iter().filter(|(after, _)| at + after < end) {
-                let _ = write!(steps, "\n[[step]]\nat = '{}ms'\nrequired = false\n{action}\n", at + after);
+            for (after, action) in self.gust(gust, &requests) {
+                self.add_step(at + after, action);
             }
             at += self.time(10, 150);
         }
 
         // Some states last for a millisecond, so no drawn time hits them.
         for _ in 0..self.dice.of([0, 0, 1, 3]) {
-            let (event, nth, action) = (self.event(), self.dice.spread(1, 12), self.process("event-node"));
-            let _ =
-                write!(steps, "\n[[step]]\non = {{ event = '{event}', nth = {nth} }}\nrequired = false\n{action}\n");
+            let event = steps::event(self.event(), self.dice.spread(1, 12));
+            let action = self.process(Target::EventNode);
+            self.scenario.steps.push(Step { required: false, ..steps::on(event, action) });
         }
-        self.append(&steps);
     }
 
-    fn gust(&mut self, gust: Gust, requests: &[&str]) -> Vec<Timed> {
+    pub(super) fn end_ms(&self) -> u64 {
+        self.scenario.run.duration.0.as_millis() as u64
+    }
+
+    /// Drops a step that would come after the end or in a calm interval.
+    pub(super) fn add_step(&mut self, at_ms: u64, action: Action) {
+        if at_ms < self.end_ms() && !self.is_calm_at(at_ms) {
+            self.scenario.steps.push(Step { required: false, ..steps::at(SimDuration::from_millis(at_ms), action) });
+        }
+    }
+
+    fn gust(&mut self, gust: Gust, requests: &[ApiKey]) -> Vec<Timed> {
         let node = self.node();
         match gust {
             Gust::Message => vec![(0, self.message(requests, true))],
-            Gust::Link => vec![(0, self.link(&node))],
-            Gust::Process => vec![(0, self.process(&node))],
+            Gust::Link => vec![(0, self.link(node))],
+            Gust::Process => vec![(0, self.process(node))],
             Gust::Operator => self.operator(),
             Gust::Client => vec![(0, self.client())],
             Gust::UnseenChange => self.unseen_change(),
@@ -70,184 +88,195 @@ impl Storm {
     }
 
     /// Draws a time in milliseconds, between two percentages of the unit.
-    fn time(&mut self, least: u64, most: u64) -> u64 {
+    pub(super) fn time(&mut self, least: u64, most: u64) -> u64 {
         self.dice.between(self.millis(least), self.millis(most))
     }
 
-    /// A partition of the topic, or that of the storm's coordinator.
-    fn partition(&mut self) -> String {
-        match self.kind {
-            Kind::Transactions if self.dice.percent(50) => "__transaction_state-0".to_owned(),
-            Kind::Groups if self.dice.percent(70) => "__consumer_offsets-0".to_owned(),
-            _ => {
-                let topic = &self.scenario.topics[0];
-                format!("{}-{}", topic.name, self.dice.between(1, topic.partitions.into()) - 1)
-            }
-        }
+    pub(super) fn length(&mut self, least: u64, most: u64) -> SimDuration {
+        SimDuration::from_millis(self.time(least, most))
     }
 
-    pub(super) fn node(&mut self) -> String {
+    /// A partition of the topic, or that of the storm's coordinator.
+    fn partition(&mut self) -> TopicPartition {
+        let (topic, index) = match self.kind {
+            Kind::Transactions if self.dice.percent(50) => ("__transaction_state", 0),
+            Kind::Groups if self.dice.percent(70) => ("__consumer_offsets", 0),
+            _ => {
+                let topic = &self.scenario.topics[0];
+                (topic.name.as_str(), self.dice.between(1, topic.partitions.into()) - 1)
+            }
+        };
+        TopicPartition { topic: topic.into(), partition: index as i32 }
+    }
+
+    pub(super) fn node(&mut self) -> Target {
         match (self.kind, self.dice.between(1, 10)) {
-            (Kind::Quorum, ..=5) | (_, 1) => "active-controller".to_owned(),
-            (Kind::Quorum, ..=9) => "any controller".to_owned(),
-            (_, ..=6) if !self.scenario.topics.is_empty() => format!("leader({})", self.partition()),
-            _ => "any broker".to_owned(),
+            (Kind::Quorum, ..=5) | (_, 1) => Target::ActiveController,
+            (Kind::Quorum, ..=9) => Target::AnyController,
+            (_, ..=6) if !self.scenario.topics.is_empty() => Target::Leader(self.partition()),
+            _ => Target::AnyBroker,
         }
     }
 
     /// The APIs of the storm's protocol. Those that are listed twice are hit more often.
-    fn requests(&self) -> Vec<&'static str> {
+    fn requests(&self) -> Vec<ApiKey> {
         let mut apis = match self.kind {
             Kind::Replication => {
-                vec![
-                    "Produce",
-                    "Produce",
-                    "Fetch",
-                    "AlterPartition",
-                    "AlterPartition",
-                    "BrokerHeartbeat",
-                    "BrokerRegistration",
-                ]
+                vec![Produce, Produce, Fetch, AlterPartition, AlterPartition, BrokerHeartbeat, BrokerRegistration]
             }
-            Kind::Quorum => vec!["Vote", "Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "Fetch", "Fetch", "Envelope"],
+            Kind::Quorum => vec![Vote, Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch, Fetch, Envelope],
             Kind::Transactions => {
-                vec!["Produce", "EndTxn", "EndTxn", "WriteTxnMarkers", "AddPartitionsToTxn", "InitProducerId", "Fetch"]
+                vec![Produce, EndTxn, EndTxn, WriteTxnMarkers, AddPartitionsToTxn, InitProducerId, Fetch]
             }
-            Kind::Groups => vec!["OffsetCommit", "OffsetFetch", "Fetch"],
+            Kind::Groups => vec![OffsetCommit, OffsetFetch, Fetch],
         };
         if self.scenario.workloads.iter().any(|workload| matches!(workload, Workload::Transform(_))) {
-            apis.extend(["TxnOffsetCommit"; 2]);
+            apis.extend([TxnOffsetCommit; 2]);
         }
         for (_, members) in self.scenario.memberships() {
             let is_new = members.protocol == GroupProtocol::Consumer;
-            apis.extend(if is_new { ["ConsumerGroupHeartbeat"; 3] } else { ["JoinGroup", "SyncGroup", "Heartbeat"] });
+            apis.extend(if is_new { [ConsumerGroupHeartbeat; 3] } else { [JoinGroup, SyncGroup, Heartbeat] });
         }
         apis
     }
 
-    pub(super) fn message(&mut self, requests: &[&str], may_delay_requests: bool) -> String {
-        let api = self.dice.pick(requests).copied().unwrap_or("Fetch");
+    pub(super) fn message(&mut self, requests: &[ApiKey], may_delay_requests: bool) -> Action {
+        let api = steps::api(self.dice.pick(requests).copied().unwrap_or(Fetch));
         // Steps for a rare request wait together, and must not all hit the same one.
-        let which = format!("api = '{api}', node = 'all', nth = {}", self.dice.of([1, 1, 2, 3]));
+        let nth = self.dice.of([1, 1, 2, 3]);
         // After one unit, the sender tries again, so its retry arrives first.
         let by = if self.dice.percent(20) { self.time(20, 100) } else { self.time(110, 800) };
+        let late = |by| DelayedRequestFault { api, node: Target::All, nth, by: SimDuration::from_millis(by) };
+        let lost = RequestFault { api, node: Target::All, nth };
         match self.dice.between(1, 10) {
-            ..=5 if may_delay_requests => format!("delay-request = {{ {which}, by = '{by}ms' }}"),
-            ..=7 => format!("delay-response = {{ {which}, by = '{}ms' }}", by / 4),
-            8 | 9 => format!("drop-response = {{ {which} }}"),
-            _ => format!("drop-request = {{ {which} }}"),
+            ..=5 if may_delay_requests => Action::DelayRequest(late(by)),
+            ..=7 => Action::DelayResponse(late(by / 4)),
+            8 | 9 => Action::DropResponse(lost),
+            _ => Action::DropRequest(lost),
         }
     }
 
-    pub(super) fn link(&mut self, node: &str) -> String {
-        let (lasts, other) = (self.time(50, 400), self.node());
+    pub(super) fn link(&mut self, node: Target) -> Action {
+        let lasts = self.length(50, 400);
+        let other = self.node();
         match self.dice.between(1, 5) {
-            1 => format!("isolate = {{ node = '{node}', for = '{lasts}ms' }}"),
-            2 if other != node => format!("partition = {{ from = '{node}', to = '{other}', for = '{lasts}ms' }}"),
+            1 => Action::Isolate(node_fault(node, lasts)),
+            2 if other != node => {
+                let cut = PartitionOneWay { from: node.into(), to: other.into(), lasts: Some(lasts) };
+                Action::Partition(Partition::OneWay(cut))
+            }
             3 => self.cut_between_peers(lasts),
-            _ => format!("partition = {{ groups = [['{node}'], ['rest']], for = '{lasts}ms' }}"),
+            _ => steps::partition([node, Target::Rest], lasts),
         }
     }
 
     /// Both nodes still reach all others, so no session ends.
-    fn cut_between_peers(&mut self, lasts: u64) -> String {
+    fn cut_between_peers(&mut self, lasts: SimDuration) -> Action {
         let cluster = &self.scenario.cluster;
-        let (role, count) = match self.kind {
-            Kind::Quorum => ("controller", cluster.controller_ids().count() as u64),
-            _ => ("broker", cluster.brokers.into()),
+        let (numbered, count): (fn(u32) -> Target, u32) = match self.kind {
+            Kind::Quorum => (Target::Controller, cluster.controller_ids().count() as u32),
+            _ => (Target::Broker, cluster.brokers),
         };
-        let one = self.dice.between(1, count);
-        let other = one % count + 1;
-        format!("partition = {{ groups = [['{role}-{one}'], ['{role}-{other}']], for = '{lasts}ms' }}")
+        let first = self.dice.between(1, count.into()) as u32;
+        steps::partition([first, first % count + 1].map(numbered), lasts)
     }
 
-    pub(super) fn process(&mut self, node: &str) -> String {
+    pub(super) fn process(&mut self, node: Target) -> Action {
+        type Fault = fn(Target, SimDuration) -> Action;
+        let pause: Fault = |node, lasts| Action::Pause(node_fault(node, lasts));
+        let stall: Fault = |node, lasts| Action::StallSyncs(node_fault(node, lasts));
+        let shutdown: Fault = |node, down| Action::Shutdown(node_down(node, down));
+        let crash: Fault = |node, down| Action::Crash(node_down(node, down));
+        let power_loss: Fault = |node, down| Action::PowerLoss(node_down(node, down));
+
         // The quorum syncs all that it confirms.
-        let is_controller = node.ends_with("controller") && !self.scenario.cluster.is_combined();
-        let hardest = if self.safety == Safety::KeptPages && !is_controller { "crash" } else { "power-loss" };
-        let (word, field) = self.dice.of([
-            ("pause", "for"),
-            ("pause", "for"),
-            ("stall-syncs", "for"),
-            ("shutdown", "down"),
-            ("crash", "down"),
-            (hardest, "down"),
-            (hardest, "down"),
-        ]);
-        format!("{word} = {{ node = '{node}', {field} = '{}ms' }}", self.time(5, 350))
+        let is_controller =
+            matches!(node, Target::ActiveController | Target::AnyController) && !self.scenario.cluster.is_combined();
+        let hardest = if self.safety == Safety::KeptPages && !is_controller { crash } else { power_loss };
+        let fault = self.dice.of([pause, pause, stall, shutdown, crash, hardest, hardest]);
+        fault(node, self.length(5, 350))
     }
 
-    fn event(&mut self) -> &'static str {
-        self.dice.of(match self.kind {
-            Kind::Replication => ["isr-proposed", "became-leader", "truncated"],
-            Kind::Quorum => ["quorum-vote", "quorum-leader", "quorum-voters"],
-            Kind::Transactions => ["transaction-marker", "transaction-changed", "coordinator-loaded"],
-            Kind::Groups => ["member-changed", "group-changed", "coordinator-loaded"],
-        })
+    fn event(&mut self) -> EventKind {
+        let name = self.dice.of(match self.kind {
+            Kind::Replication => ["IsrProposed", "BecameLeader", "Truncated"],
+            Kind::Quorum => ["QuorumVote", "QuorumLeader", "QuorumVoters"],
+            Kind::Transactions => ["TransactionMarker", "TransactionChanged", "CoordinatorLoaded"],
+            Kind::Groups => ["MemberChanged", "GroupChanged", "CoordinatorLoaded"],
+        });
+        EventKind::Observation(name)
     }
 
     fn operator(&mut self) -> Vec<Timed> {
-        let (partition, brokers) = (self.partition(), self.scenario.cluster.brokers);
+        let partition = PartitionName(self.partition());
         let has_spare_voter = self.scenario.cluster.controller_ids().count() >= 3;
         if has_spare_voter && self.dice.percent(if self.kind == Kind::Quorum { 70 } else { 15 }) {
-            let node = self.dice.of(["active-controller", "any controller"]);
-            let back = (self.time(10, 300), "add-voter = { node = 'any controller' }".to_owned());
-            return vec![(0, format!("remove-voter = {{ node = '{node}' }}")), back];
+            let node = if self.dice.of([true, false]) { Target::ActiveController } else { Target::AnyController };
+            let back = (self.time(10, 300), Action::AddVoter(ControllerOnly { node: Target::AnyController }));
+            return vec![(0, Action::RemoveVoter(ControllerOnly { node })), back];
         }
 
-        let minimum = format!("config = {{ 'min.insync.replicas' = {} }}", self.dice.of([1, 1, 2, 2, 3]));
+        let minimum = setting("min.insync.replicas", self.dice.of([1, 1, 2, 2, 3]));
+        let alter = |topic: Option<&str>, config| {
+            Action::AlterConfig(AlterConfig { topic: topic.map(str::to_owned), node: None, config })
+        };
         let action = match self.dice.between(1, 10) {
-            1..=3 if brokers > 1 => {
-                let replicas = vec!["'any broker'"; self.dice.of([1, 2, 2, 2, 3, 3]).min(brokers) as usize].join(", ");
-                let mut steps =
-                    vec![(0, format!("reassign = {{ partition = '{partition}', replicas = [{replicas}] }}"))];
-                if self.dice.percent(30) {
-                    steps.push((self.time(1, 150), format!("cancel-reassignment = {{ partition = '{partition}' }}")));
-                }
-                return steps;
+            1..=3 if self.scenario.cluster.brokers > 1 => return self.reassignment(partition),
+            4 | 5 => Action::ElectLeader(scenarios_file::ElectLeader { partition, unclean: false }),
+            6 if self.kind == Kind::Groups => {
+                Action::AddPartitions(AddPartitions { topic: TOPIC.to_owned(), count: 1 })
             }
-            4 | 5 => format!("elect-leader = {{ partition = '{partition}' }}"),
-            6 if self.kind == Kind::Groups => format!("add-partitions = {{ topic = '{TOPIC}', count = 1 }}"),
             6 if self.kind == Kind::Transactions && self.safety.allows_losses() => {
-                format!("set-transaction-version = {{ level = {} }}", self.dice.of([1, 2]))
+                Action::SetTransactionVersion(FeatureLevel { level: self.dice.of([1, 2]) })
             }
-            _ if !self.changes_minimum => {
-                format!("alter-config = {{ topic = '{TOPIC}', config = {{ 'segment.ms' = {} }} }}", self.time(100, 900))
-            }
-            7 => format!("alter-config = {{ {minimum} }}"),
-            _ => format!("alter-config = {{ topic = '{TOPIC}', {minimum} }}"),
+            _ if !self.changes_minimum => alter(Some(TOPIC), setting("segment.ms", self.time(100, 900))),
+            7 => alter(None, minimum),
+            _ => alter(Some(TOPIC), minimum),
         };
         vec![(0, action)]
     }
 
-    fn client(&mut self) -> String {
-        let lasts = self.time(20, 500);
-        if self.scenario.memberships().next().is_none() {
-            let (word, field) = self.dice.of([("pause-producer", "for"), ("crash-producer", "down")]);
-            return format!("{word} = {{ topic = '{TOPIC}', {field} = '{lasts}ms' }}");
+    fn reassignment(&mut self, partition: PartitionName) -> Vec<Timed> {
+        let count = self.dice.of([1, 2, 2, 2, 3, 3]).min(self.scenario.cluster.brokers);
+        let replicas = vec![Target::AnyBroker; count as usize];
+        let mut steps = vec![(0, Action::Reassign(Reassign { partition: partition.clone(), replicas }))];
+        if self.dice.percent(30) {
+            steps.push((self.time(1, 150), Action::CancelReassignment(PartitionOnly { partition })));
         }
+        steps
+    }
+
+    fn client(&mut self) -> Action {
+        let lasts = Some(self.length(20, 500));
+        if self.scenario.memberships().next().is_none() {
+            let topic = TOPIC.to_owned();
+            return match self.dice.between(1, 2) {
+                1 => Action::PauseProducer(ProducerPause { topic, lasts }),
+                _ => Action::CrashProducer(ProducerCrash { topic, down: lasts }),
+            };
+        }
+
+        let group = GROUP.to_owned();
         match self.dice.between(1, 3) {
-            1 => format!("pause-client = {{ group = '{GROUP}', for = '{lasts}ms' }}"),
-            2 => format!("crash-client = {{ group = '{GROUP}', down = '{lasts}ms' }}"),
-            _ => format!("restart-consumer = {{ group = '{GROUP}' }}"),
+            1 => Action::PauseClient(GroupPause { group, lasts }),
+            2 => Action::CrashClient(GroupCrash { group, down: lasts }),
+            _ => Action::RestartConsumer(GroupOnly { group }),
         }
     }
 
     /// Heartbeats and proposals still get their answers meanwhile.
     fn unseen_change(&mut self) -> Vec<Timed> {
         // Each node that fetches metadata gives up on one response in each unit.
-        let fetches = (self.scenario.cluster.node_ids().count() as u64 - 1) * self.dice.of([2, 3]);
-        let by = self.millis(150);
-        let late = |nth| {
-            format!("delay-response = {{ api = 'Fetch', node = 'active-controller', nth = {nth}, by = '{by}ms' }}")
-        };
-        let mut steps = Vec::from_iter((1..=fetches).map(|nth| (0, late(nth))));
+        let fetches = (self.scenario.cluster.node_ids().count() as u32 - 1) * self.dice.of([2, 3]);
+        let by = SimDuration::from_millis(self.millis(150));
+        let late = |nth| DelayedRequestFault { api: steps::api(Fetch), node: Target::ActiveController, nth, by };
+        let mut steps = Vec::from_iter((1..=fetches).map(|nth| (0, Action::DelayResponse(late(nth)))));
 
         steps.extend(self.operator().into_iter().map(|(after, action)| (after + 1, action)));
-        let lasts = self.time(200, 400);
+        let lasts = self.length(200, 400);
         steps.push((0, self.cut_between_peers(lasts)));
-        let leader = format!("leader({})", self.partition());
-        steps.push((self.time(150, 350), self.process(&leader)));
+        let leader = Target::Leader(self.partition());
+        steps.push((self.time(150, 350), self.process(leader)));
         steps
     }
 }

@@ -15,6 +15,7 @@ mod clients;
 mod faults;
 #[cfg(test)]
 mod tests;
+mod wide;
 
 pub(crate) use aimed::Aimed;
 
@@ -25,6 +26,7 @@ use scenarios_file::{Allowed, Budget, Cluster, ConfigValue, DiskModel, DurationR
 
 /// Each storm has this tag.
 pub(crate) const TAG: &str = "storm";
+const WIDE: &str = "wide";
 /// The percentage of stress scenarios. The share is high because they are cheap, and their faults often coincide.
 const CHANCE: u64 = 50;
 const TOPIC: &str = "orders";
@@ -86,6 +88,8 @@ struct Storm {
     unit_ms: u64,
     /// Whether operators change `min.insync.replicas`. A high one stops all writes, which hides other bugs.
     changes_minimum: bool,
+    /// See [`wide`].
+    is_wide: bool,
     dice: Dice,
     scenario: Scenario,
 }
@@ -108,26 +112,38 @@ pub(super) fn draw(seed: u64) -> Scenario {
     let safety = dice.of([Safety::KeptPages, Safety::KeptPages, Safety::Flushed, Safety::Flushed, Safety::None]);
     // A fetch of metadata waits for up to 500 ms, which no setting changes.
     let unit_ms = dice.of([800, 1000, 1000, 1500]);
+    let is_wide = kind != Quorum && Dice::new(seed, "wide or not").percent(wide::CHANCE);
+    let unit_ms = if is_wide { wide::UNIT_MS } else { unit_ms };
     let changes_minimum = dice.percent(if kind == Replication { 60 } else { 20 });
 
-    let mut storm = Storm { kind, safety, unit_ms, changes_minimum, dice, scenario: Scenario::default() };
+    let mut storm = Storm { kind, safety, unit_ms, changes_minimum, is_wide, dice, scenario: Scenario::default() };
     storm.scenario.name = super::NAME.to_owned();
     storm.scenario.tags = [kind.tag(), safety.tag(), TAG].map(str::to_owned).into();
     storm.scenario.run.seed = Some(seed);
     storm.add_cluster();
     storm.add_settings();
+    if is_wide {
+        storm.scenario.tags.push(WIDE.to_owned());
+        storm.widen_cluster();
+    }
     storm.add_clients();
     storm.add_faults();
+    if is_wide {
+        storm.add_failovers();
+    }
 
     super::expect(&mut storm.scenario, if safety.allows_losses() { Allowed::Counted } else { Allowed::StaleReads });
     storm.scenario
 }
 
-pub(super) fn add_apache_timers(storm: &mut Scenario) {
+/// Also shrinks the thread pools, because each idle thread costs CPU time.
+pub(super) fn add_apache_settings(storm: &mut Scenario) {
     let config = &mut storm.cluster.config;
     if let Some(unit) = config.get("request.timeout.ms").cloned() {
         config.extend(APACHE_TIMERS.map(|key| (key.to_owned(), unit.clone())));
     }
+    set(config, "num.io.threads", 2);
+    set(config, "num.network.threads", 1);
 }
 
 impl Storm {
@@ -191,11 +207,5 @@ impl Storm {
         } else if self.kind != Kind::Quorum {
             set(config, IDLE_INTERVAL, 0);
         }
-    }
-
-    /// Appends tables to the scenario's file, and reads it again.
-    fn append(&mut self, tables: &str) {
-        let text = self.scenario.to_toml() + tables;
-        self.scenario = scenarios_file::parse(super::NAME, &text).unwrap_or_else(|errors| panic!("{errors}"));
     }
 }

@@ -34,3 +34,28 @@ fn operators_change_settings_replicas_and_voters() {
     let words: LeanSet<_> = STORMS.iter().flat_map(Scenario::actions).map(|action| action.word()).collect();
     assert!(["alter-config", "reassign", "remove-voter", "add-voter"].iter().all(|word| words.contains(word)));
 }
+
+#[test]
+fn the_parser_accepts_each_storm_and_reads_the_same_steps() {
+    for storm in (0..300).map(draw) {
+        assert_eq!(storm.to_toml().parse::<Scenario>().unwrap().steps, storm.steps);
+    }
+}
+
+#[test]
+fn a_wide_storm_has_outages_beyond_its_sessions_and_a_calm_interval() {
+    let wide: Vec<_> = STORMS.iter().filter(|storm| storm.tags.iter().any(|tag| tag == WIDE)).collect();
+    assert!(wide.len() > 10);
+    for storm in wide {
+        let session = scenarios_runner::time_limits::millis(storm, "broker.session.timeout.ms", 0);
+        let outages = storm.actions().filter(|action| action.word() == "isolate");
+        assert!(outages.filter(|action| action.lasts() > Some(SimDuration::from_millis(session))).count() >= 6);
+
+        let times = storm.steps.iter().filter_map(|step| match step.trigger {
+            scenarios_file::Trigger::At(at) => Some(at.0.as_millis()),
+            _ => None,
+        });
+        let times = Vec::from_iter(times.collect::<LeanSet<_>>());
+        assert!(times.windows(2).any(|pair| pair[1] - pair[0] > 3000), "{times:?}");
+    }
+}
