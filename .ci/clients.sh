@@ -10,6 +10,7 @@
 #   .ci/clients.sh --pytest ARGS       runs pytest on those parts, which are in {broker/server,scenarios}/tests/clients
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only apache-cost  a benchmark of a seed on Apache Kafka, beside a cold run and a real cluster
+#   .ci/clients.sh --only apache-election-cost  a benchmark of leader elections per CPU-minute on Apache Kafka
 #   .ci/clients.sh --only move-cost    the same for moving a partition
 #   .ci/clients.sh --only floor-cost   the same for large records, beside a program that only moves their bytes
 #   .ci/clients.sh --only tiered-cost  the same for tiered storage

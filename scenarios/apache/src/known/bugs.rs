@@ -277,6 +277,15 @@ pub(super) const BUGS: &[Bug] = &[
         scope: BugScope::Replica,
     },
     Bug {
+        name: "topic-deletion-blocks-metadata",
+        title: "a broker applies no metadata while its coordinators wait to commit the deletion of a topic",
+        fixed_in: &[],
+        checks: &["controlled-shutdown", "metadata-everywhere"],
+        effects: Some(OUTAGE),
+        sign: Sign::Logged(&["Could not delete offsets for deleted topics", "on-topics-deleted) timed out"]),
+        scope: BugScope::Cluster,
+    },
+    Bug {
         name: "late-registration",
         title: "a late registration of its former process leaves a broker fenced",
         fixed_in: &[],

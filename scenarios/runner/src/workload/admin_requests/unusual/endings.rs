@@ -12,8 +12,8 @@ use broker_wire::record_batch::{Compression, RecordBatchBuilder};
 /// The last version of EndTxn that keeps the epoch, and the first that bumps it.
 const KEEPS_EPOCH: i16 = 4;
 const BUMPS_EPOCH: i16 = 5;
-/// The last version of Produce whose partitions the leader only verifies.
-const VERIFIED_PRODUCE: i16 = 11;
+/// A version of Produce whose partitions the leader only verifies, and which does not know TRANSACTION_ABORTABLE.
+const VERIFIED_PRODUCE: i16 = 10;
 
 /// Sends EndTxn at once, and repeats it while the coordinator still writes the markers of an earlier end.
 async fn end_when_settled(
