@@ -65,7 +65,7 @@ final class ReplicaProbes {
         return "other";
     }
 
-    /** A leader changes several fields under its lock, and then always looks at its high watermark. */
+    /** A leader changes several fields under its lock, and then looks at its high watermark, unless a patch omits that. */
     static Probe isr() {
         return new Probe("isr")
                 .reads(PARTITION, "log", "leaderEpoch", "partitionEpoch", "leaderReplicaIdOpt", "localBrokerId")
@@ -79,6 +79,7 @@ final class ReplicaProbes {
                     }
                 })
                 .onEntry(PARTITION, "maybeIncrementLeaderHW", ReplicaProbes::reportPresentRole)
+                .onReturn(PARTITION, "handleAlterPartitionUpdate", ReplicaProbes::reportPresentRole)
                 .onReturn(PARTITION, "handleAlterPartitionError", ReplicaProbes::reportPresentRole)
                 .onWrite(PARTITION, "leaderReplicaIdOpt", (partition, leader) -> {
                     Object log = valueOf(get(partition, "log"));

@@ -33,7 +33,7 @@ pub(super) fn listener(
         if let Request::OffsetCommit(body) = request {
             client.0.recorder.commit_sent(sent, body);
         }
-        let changes = share_calls::resets(request).into_iter().chain(offset_deletions(request));
+        let changes = share_calls::resets(request).chain(offset_deletions(request));
         for request in convert(request).into_iter().chain(claim(request)).chain(changes) {
             client.0.shared.judge(|judge| judge.sent(sent, request));
         }
