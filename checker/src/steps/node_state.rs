@@ -19,7 +19,9 @@ pub(crate) fn difference(
     if let Some(end) = state.log_ends.iter().find(|end| **end != log.path.end()) {
         return Some([format!("the log end {end}"), format!("its log ends at {}", log.path.end())]);
     }
-    if let Some(offset) = unsynced.filter(|offset| *offset < state.recovery_point) {
+    // A follower that starts inside a batch has its recovery point there. Recovery reads that whole batch.
+    let end_of_batch = |offset| log.batch_at(offset).map_or(offset + 1, |(_, batch)| batch.end());
+    if let Some(offset) = unsynced.filter(|offset| end_of_batch(*offset) <= state.recovery_point) {
         return Some([
             format!("the recovery point {}", state.recovery_point),
             format!("offset {offset} is not synced"),

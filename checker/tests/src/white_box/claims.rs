@@ -116,3 +116,16 @@ fn a_vote_counts_only_if_it_or_a_later_epoch_is_stored() {
     };
     assert_eq!([(2, 101), (3, -1), (2, -1), (1, 101)].map(fails), [false, false, true, true]);
 }
+
+#[test]
+fn a_recovery_point_may_lie_inside_an_unsynced_batch_but_not_behind_it() {
+    let Observation::Appended(mut batch) = appended(data(), 1, 0, 20, Leader) else { unreachable!() };
+    (batch.last, batch.producer) = (Offset(3), None);
+    let fires = |recovery_point| {
+        let mut state = calm::state();
+        (state.log_ends, state.recovery_point) = ([Offset(4); 2], Offset(recovery_point));
+        let more = vec![Says(2, 0, batch.clone().into()), Event::Has(state, Some(Offset(1)))];
+        fired(&calm::judge(&[calm::story(), more].concat())).contains(&"node-state")
+    };
+    assert_eq!([2, 3, 4].map(fires), [false, false, true]);
+}
