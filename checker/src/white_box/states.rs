@@ -70,6 +70,33 @@ impl WhiteBox {
         }
     }
 
+    /// A controller becomes active in `epoch`. `committed` is the latest epoch in which it has committed a record as the
+    /// leader. Before that commit, the controller cannot know which of the earlier records are committed.
+    #[doc(hidden)]
+    pub fn controller_activated(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        epoch: LeaderEpoch,
+        committed: Option<LeaderEpoch>,
+    ) {
+        self.findings.opportunity(NODE_STATE, 1);
+        if committed < Some(epoch) {
+            let ctx = &self.ctx;
+            let evidence = || {
+                vec![
+                    format!(
+                        "{} became the active controller of quorum epoch {epoch} at {}",
+                        ctx.node_name(node),
+                        seconds(at)
+                    ),
+                    "it had not committed a record of that epoch".to_owned(),
+                ]
+            };
+            self.findings.find(NODE_STATE, ctx, None, Some(at), evidence);
+        }
+    }
+
     /// A node counts its vote as durable, and a power loss would leave the `stored` one.
     pub fn vote_stored(&mut self, at: SimTime, node: NodeId, vote: &QuorumVote, stored: Option<(LeaderEpoch, NodeId)>) {
         self.findings.opportunity(NODE_STATE, 1);

@@ -60,6 +60,10 @@ PATCHES = [
           "kafka-storage", "storage/internals/log/ProducerStateManager",
           "producerEntry.lastSequence();", "producerEntry.lastSequence() - 1;",
           "the last sequence"),
+    Patch("resigned-leader-activates", "node-state", DENSE / "dense-elected-controller-cut-off.toml",
+          "kafka-raft", "raft/KafkaRaftClient",
+          "} else if (!quorum.isResigned()) {", "} else {",
+          "had not committed a record of that epoch"),
 ]
 
 

@@ -118,6 +118,17 @@ fn a_vote_counts_only_if_it_or_a_later_epoch_is_stored() {
 }
 
 #[test]
+fn a_controller_becomes_active_only_after_it_has_committed_its_epoch() {
+    let fails = |committed: Option<i32>| {
+        let mut judge = WhiteBox::new(ctx());
+        judge.controller_activated(SimTime(1), NodeId(102), LeaderEpoch(3), committed.map(LeaderEpoch));
+        fired(&judge.finish(&EndState::default())).contains(&"node-state")
+    };
+    // The controller handles its election late, so the quorum may be in a later epoch by then.
+    assert_eq!([Some(3), Some(5), Some(2), None].map(fails), [false, false, true, true]);
+}
+
+#[test]
 fn a_recovery_point_may_lie_inside_an_unsynced_batch_but_not_behind_it() {
     let Observation::Appended(mut batch) = appended(data(), 1, 0, 20, Leader) else { unreachable!() };
     (batch.last, batch.producer) = (Offset(3), None);

@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 
 /** All probes. Those of metadata, directories and coordinators are defined here. */
 public final class Probes {
@@ -19,6 +20,9 @@ public final class Probes {
 
     /** The last topics that were reported. They are immutable. */
     private static Object reportedTopics;
+
+    /** The last state of a quorum leader that has committed its epoch. */
+    private static Object committedLeader;
 
     private Probes() {
     }
@@ -100,10 +104,21 @@ public final class Probes {
         for (String role : asList("Unattached", "Prospective", "Candidate", "Leader", "Follower", "Resigned")) {
             probe.reads(asList(KAFKA + "raft/" + role + "State"), "epoch");
         }
+        probe.onWrite(asList(KAFKA + "raft/LeaderState"), "highWatermark", Probes::reportCommittedEpoch);
+        probe.onEntry(asList(KAFKA + "controller/QuorumController"), "claim",
+                (self, arguments) -> World.report("activates", arguments[0]));
         return probe.onWrite(asList(KAFKA + "raft/QuorumState"), "state", (self, state) -> {
             String role = state.getClass().getSimpleName();
             World.report("quorum", role, get(state, "epoch"), role.equals("FollowerState") ? get(state, "leaderId") : -1);
         });
+    }
+
+    /** A leader of the quorum has no high watermark until a majority has the first record of its epoch. */
+    private static void reportCommittedEpoch(Object leader, Object highWatermark) {
+        if (leader != committedLeader && ((Optional<?>) highWatermark).isPresent()) {
+            committedLeader = leader;
+            World.report("commits-epoch", get(leader, "epoch"));
+        }
     }
 
     private static Probe controller() {

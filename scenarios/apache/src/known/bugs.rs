@@ -286,6 +286,15 @@ pub(super) const BUGS: &[Bug] = &[
         scope: BugScope::Cluster,
     },
     Bug {
+        name: "transaction-completion-waits-for-sender",
+        title: "after a failed write, a coordinator completes a decided transaction only when its idle sender wakes up",
+        fixed_in: &[],
+        checks: &["transaction-timeout"],
+        effects: Some(OUTAGE),
+        sign: Sign::Logged(&["Not available to append PendingCompleteTxn", "retry appending"]),
+        scope: BugScope::Cluster,
+    },
+    Bug {
         name: "late-registration",
         title: "a late registration of its former process leaves a broker fenced",
         fixed_in: &[],

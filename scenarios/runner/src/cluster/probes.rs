@@ -33,7 +33,7 @@ const PROBES: [(Probe, &str, &[&str]); 15] = [
     (Groups, "group-coordinator", &["loaded", "unloaded"]),
     (Transactions, "transaction-coordinator", &["loaded", "unloaded", "transition"]),
     (Directory, "directory", &["directory-failed", "offline"]),
-    (Quorum, "quorum", &["quorum"]),
+    (Quorum, "quorum", &["quorum", "commits-epoch", "activates"]),
     (Controller, "controller", &["answered"]),
     (Cleaner, "cleaner", &["cleaner-selects", "cleaner-swaps"]),
     (ReplicaState, "replica-state", &["replica-state"]),

@@ -40,6 +40,8 @@ pub(crate) struct ProbedNode {
     pub(crate) applied: Offset,
     pub(crate) partitions: BTreeMap<TopicIdPartition, Registration>,
     pub(crate) quorum: Option<(LeaderEpoch, Option<NodeId>)>,
+    /// The latest quorum epoch in which this process, as the leader, has committed a record.
+    committed_epoch: Option<LeaderEpoch>,
 }
 
 /// The numbers in a collection of Java or Scala.
@@ -131,6 +133,15 @@ impl Deriver {
             }
             ["quorum", state, epoch, leader] => {
                 self.quorum_reported(node, state, LeaderEpoch(epoch.parse().ok()?), leader.parse().ok()?);
+            }
+            ["commits-epoch", epoch] => {
+                let epoch = LeaderEpoch(epoch.parse().ok()?);
+                self.shared.probed(node, |own| own.committed_epoch = Some(epoch));
+            }
+            ["activates", epoch] => {
+                let (now, epoch) = (moment(self.world.now()), LeaderEpoch(epoch.parse().ok()?));
+                let committed = self.shared.probed(node, |own| own.committed_epoch);
+                self.shared.judge(|judge| judge.controller_activated(now, node, epoch, committed));
             }
             ["answered", "-1"] => {}
             ["answered", last] => self.report(node, ControllerAnswered { until: offset(last)? + 1 }),

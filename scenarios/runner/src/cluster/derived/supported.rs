@@ -22,15 +22,24 @@ pub fn unseen_event(trigger: &Trigger) -> Option<EventKind> {
     Some(event).filter(|event| !super::unseen::is_seen(*event))
 }
 
+/// Why a step is refused, if it is.
+fn refusal(action: &Action) -> Option<&'static str> {
+    // Every broker must rebuild a damaged producer snapshot from its log.
+    if matches!(action, Action::DamageFile(damage) if damage.file.as_ref().is_some_and(|file| file.ends_with(".snapshot")))
+    {
+        return None;
+    }
+    REFUSED_STEPS.iter().find(|(words, _)| words.contains(&action.word())).map(|(_, why)| *why)
+}
+
 pub fn is_judged(action: &Action) -> bool {
-    action.internal_topic().is_none() && !REFUSED_STEPS.iter().any(|(words, _)| words.contains(&action.word()))
+    action.internal_topic().is_none() && refusal(action).is_none()
 }
 
 /// A sentence for each part of a scenario that does not work `with` a software. `all` has further parts, each with its reason.
 pub fn refusals(scenario: &Scenario, with: &str, mut all: Vec<(String, String)>) -> Vec<String> {
-    for word in scenario.actions().map(|action| action.word()) {
-        let refused = REFUSED_STEPS.iter().find(|(words, _)| words.contains(&word));
-        all.extend(refused.map(|(_, why)| (format!("the step `{word}`"), (*why).to_owned())));
+    for action in scenario.actions() {
+        all.extend(refusal(&action).map(|why| (format!("the step `{}`", action.word()), why.to_owned())));
     }
     for topic in scenario.actions().filter_map(|action| action.internal_topic().map(str::to_owned)) {
         all.push((format!("a change of `{topic}`"), "only our broker protects its internal topics".to_owned()));
