@@ -72,4 +72,4 @@ pub use run_report::{CheckLine, RunReport};
 pub use slow::Slow;
 pub use story::is_general;
 pub use timeline::{ClientResults, Event, FaultLine, Lag, Observed, Outcomes, ProcessChange, Remark, Timeline, What};
-pub use traffic::{Flow, Message, MessageKind, Traffic};
+pub use traffic::{Flow, Message, MessageKind, Route, Traffic};

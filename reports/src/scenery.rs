@@ -11,6 +11,9 @@ pub struct Scenery {
     pub racks: BTreeMap<NodeId, String>,
     /// `broker.session.timeout.ms`.
     pub session_ms: u64,
+    /// `broker.heartbeat.interval.ms`.
+    #[serde(default)]
+    pub heartbeat_ms: u64,
     /// `controller.quorum.fetch.timeout.ms`.
     pub fetch_timeout_ms: u64,
     /// The key moment of a lesson.

@@ -1,6 +1,7 @@
 //! A bounded sample of the messages between hosts, for the picture of the cluster.
 
 use broker_types::lean::LeanMap;
+use broker_types::{NodeId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -64,9 +65,30 @@ pub struct Traffic {
     /// Of all heartbeats of brokers and all answers to fetches of metadata, not only of the sample.
     #[serde(default)]
     contacts: Vec<Contact>,
+    /// In order of time. Only our own clients report their routes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    routes: Vec<Route>,
+    #[serde(skip)]
+    heartbeat_interval: Option<Duration>,
     #[serde(skip)]
     slots: Slots,
 }
+
+/// The broker that a client uses for a partition, from a given time on.
+#[doc(hidden)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Route {
+    pub at_us: u64,
+    pub client: String,
+    pub partition: TopicIdPartition,
+    /// True for Produce requests, and false for Fetch requests.
+    pub is_write: bool,
+    pub broker: NodeId,
+    /// The name of the error in the broker's latest response.
+    pub error: Option<String>,
+}
+
+const MOST_ROUTES: usize = 5_000;
 
 /// A time in which the messages of a flow arrived without a long pause.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -118,10 +140,30 @@ impl Traffic {
         if self.contacts.len() < MOST_CONTACTS { &self.contacts } else { &[] }
     }
 
+    /// Returns no routes if there were too many to keep.
+    pub(crate) fn routes(&self) -> &[Route] {
+        if self.routes.len() < MOST_ROUTES { &self.routes } else { &[] }
+    }
+
+    #[doc(hidden)]
+    pub fn add_route(&mut self, route: Route) {
+        if self.routes.len() < MOST_ROUTES {
+            self.routes.push(route);
+        }
+    }
+
+    /// Sets `broker.heartbeat.interval.ms`, so that a single missing heartbeat is noticed.
+    #[doc(hidden)]
+    pub fn expect_heartbeats(&mut self, interval: Duration) {
+        self.heartbeat_interval = Some(interval);
+    }
+
     fn add_contact(&mut self, Message { at_us, took_us, flow }: Message) {
-        // A little more than the default intervals.
+        // A little more than the usual intervals.
         let pause_us = match (flow.kind, flow.is_response) {
-            (MessageKind::BrokerHeartbeat, false) => 2_500_000,
+            (MessageKind::BrokerHeartbeat, false) => {
+                self.heartbeat_interval.map_or(2_000_000, |interval| interval.as_micros() as u64) + 500_000
+            }
             (MessageKind::MetadataFetch, true) => 800_000,
             _ => return,
         };

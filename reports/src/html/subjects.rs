@@ -27,8 +27,22 @@ pub(super) fn add(head: &mut Value, timeline: &Timeline) {
         let gaps = gaps.iter().take(GAPS).map(|(offsets, at)| json!([offsets.start, offsets.end, at.0 / 1_000_000]));
         (timeline.partition_name(id), gaps.collect::<Value>())
     });
+    head["routes"] = routes(timeline);
     (head["scenery"], head["contacts"]) = (json!(timeline.scenery), contacts.collect());
     (head["duplicates"], head["compacted"]) = (duplicates.take(DUPLICATES).collect(), compacted.collect());
+}
+
+/// The changes of the clients' routes, by partition.
+fn routes(timeline: &Timeline) -> Value {
+    let mut routes = json!({});
+    for route in timeline.traffic.routes() {
+        let change = json!([route.at_us, route.client, route.is_write, timeline.node_name(route.broker), route.error]);
+        match &mut routes[timeline.partition_name(route.partition)] {
+            Value::Array(changes) => changes.push(change),
+            first => *first = json!([change]),
+        }
+    }
+    routes
 }
 
 /// The columns cannot hold an enum with fields.

@@ -27,9 +27,10 @@ struct Fields {
     took: Option<u64>,
 }
 
-/// At most `limit` messages as columns.
+/// At most `limit` messages as columns. A small run keeps all of the messages that the picture can show.
 pub(super) fn tape(messages: &[Message], moments: &[Moment], limit: usize) -> Tape {
-    let mut tries = (0..40).map(|step| sample(messages, moments, 1.3_f64.powi(step)));
+    let thinnings = [0.0].into_iter().chain((0..40).map(|step| 1.3_f64.powi(step)));
+    let mut tries = thinnings.map(|thinning| sample(messages, moments, thinning));
     let mut tape = Tape::default();
     for Message { at_us, took_us, flow } in tries.find(|kept| kept.len() <= limit).unwrap_or_default() {
         // Three digits are enough, and compress better.
@@ -59,7 +60,7 @@ fn sample(messages: &[Message], moments: &[Moment], thinning: f64) -> Vec<Messag
         }
         is_due
     };
-    messages.iter().copied().filter(is_kept).collect()
+    messages.iter().copied().filter(|message| message.flow.kind != MessageKind::MetadataFetch).filter(is_kept).collect()
 }
 
 #[cfg(test)]

@@ -65,6 +65,7 @@ pub fn scenery(scenario: &scenarios_file::Scenario) -> reports::scenery::Scenery
     let (mut scenery, cluster) = (reports::scenery::Scenery::default(), &scenario.cluster);
     scenery.racks.extend(cluster.node_ids().filter_map(|node| Some((node, cluster.rack_of(node)?.to_owned()))));
     scenery.session_ms = crate::time_limits::millis(scenario, "broker.session.timeout.ms", 9000);
+    scenery.heartbeat_ms = crate::time_limits::millis(scenario, "broker.heartbeat.interval.ms", 2000);
     scenery.fetch_timeout_ms = crate::time_limits::millis(scenario, "controller.quorum.fetch.timeout.ms", 2000);
     scenery
 }

@@ -117,7 +117,9 @@ pub(super) fn start_nodes(
         eprintln!("trial: {}: {error}", file.display());
     }
     if let Some(sample) = scene.shared.sample() {
-        sample.lock().traffic.hosts = world.hosts().into_iter().map(|host| world.name(host)).collect();
+        let traffic = &mut sample.lock().traffic;
+        traffic.hosts = world.hosts().into_iter().map(|host| world.name(host)).collect();
+        traffic.expect_heartbeats(std::time::Duration::from_millis(crate::cluster::scenery(&scenario).heartbeat_ms));
     }
 
     world.start(admin);

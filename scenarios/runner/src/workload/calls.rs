@@ -25,7 +25,8 @@ pub(super) fn listener(
     client_id: String,
     host: Option<String>,
 ) -> impl Fn(NodeId, &Request, bool) -> Option<ResponseListener> + Send + Sync {
-    let client = Arc::new((scene, client_id, Replies::default(), host));
+    let routes = host.clone().filter(|_| scene.shared.sample().is_some()).map(super::routes::Routes::new);
+    let client = Arc::new((scene, client_id, Replies::default(), host, routes));
     // The positions in the fetch session with each broker.
     let sessions: Mutex<LeanMap<NodeId, LeanMap<_, _>>> = Mutex::default();
     move |node, request, has_log_start| {
@@ -58,15 +59,23 @@ pub(super) fn listener(
         if let Some(Asked::Records { positions, .. }) = &asked {
             expected.fetches(&client.0, positions);
         }
+        // Clients give bootstrap servers negative ids: -1 is broker 1.
+        let broker = NodeId(node.0.abs());
+        if let Some(routes) = &client.4 {
+            let positions = if let Some(Asked::Records { positions, .. }) = &asked { &positions[..] } else { &[] };
+            routes.sent(&client.0, broker, request, positions);
+        }
         let rack = if let Request::Fetch(body) = request { body.rack_id.as_str().to_owned() } else { String::new() };
         let awaits_bytes = matches!(request, Request::Fetch(body) if body.min_bytes > 1);
         Some(Box::new(move |response: Option<&Response>| {
-            let (scene, client_id, replies, host) = &*client;
-            // Clients give bootstrap servers negative ids: -1 is broker 1.
-            let call = Call { broker: NodeId(node.0.abs()), sent, ended: scene.now() };
+            let (scene, client_id, replies, host, routes) = &*client;
+            let call = Call { broker, sent, ended: scene.now() };
             let reply = replies.complete(scene, call.broker, expected, response);
             if let Some(host) = host {
                 scene.note_reply(host, call, &reply, awaits_bytes);
+            }
+            if let Some(routes) = routes {
+                routes.answered(scene, broker, &reply);
             }
             if reply.is_answered {
                 scene.shared.answered(&reply);

@@ -20,6 +20,7 @@ mod query;
 mod repeats;
 mod replies;
 mod request_watcher;
+mod routes;
 mod share_calls;
 mod share_member;
 mod subscription;
