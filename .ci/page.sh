@@ -5,6 +5,8 @@
 #   .ci/page.sh target/trial/*/report.html
 #   .ci/page.sh --live target/debug/trial         the page of `trial serve --open`
 #   .ci/page.sh --playground target/debug/trial [DIR]   `trial learn --play`, or the static playground in DIR
+#   .ci/page.sh --picture target/debug/trial [RUNS] [SEED]   the picture of the cluster against the timelines of random runs
+#   .ci/page.sh --animation target/debug/trial docs/failover.gif   records the animation of the README
 #
 # Installs the browsers and Node as Debian packages, and Puppeteer in ${CI_PAGE_HOME:-~/.cache/kafka-trial-page}.
 set -euo pipefail
@@ -23,14 +25,14 @@ if [ "${#missing[@]}" -gt 0 ]; then
     { tail -n 5 "$home/apt.log" >&2; echo "page.sh: cannot install ${missing[*]}" >&2; exit 1; }
 fi
 
-wanted='puppeteer-core@24.8.2'
-if [ "$(cat "$home/node/wanted" 2>/dev/null)" != "$wanted" ]; then
+wanted=(puppeteer-core@24.8.2 gifenc@1.0.3 pngjs@7.0.0)
+if [ "$(cat "$home/node/wanted" 2>/dev/null)" != "${wanted[*]}" ]; then
   rm -rf "$home/node"
   mkdir "$home/node"
-  npm install --silent --no-audit --no-fund --prefix "$home/node" "$wanted" >&2
-  echo "$wanted" > "$home/node/wanted"
+  npm install --silent --no-audit --no-fund --prefix "$home/node" "${wanted[@]}" >&2
+  echo "${wanted[*]}" > "$home/node/wanted"
 fi
 # Node looks for modules beside the script.
-cp "$here/page.mjs" "$here"/../reports/tests/browser/{live,views,playground}.mjs "$home/node/"
-if [[ ${1:-} = --live || ${1:-} = --views || ${1:-} = --playground ]]; then exec node "$home/node/${1#--}.mjs" "${@:2}"; fi
+cp "$here/page.mjs" "$here"/../reports/tests/browser/*.mjs "$home/node/"
+if [[ ${1:-} =~ ^--(live|views|playground|picture|animation)$ ]]; then exec node "$home/node/${1#--}.mjs" "${@:2}"; fi
 exec node "$home/node/page.mjs" "$@"

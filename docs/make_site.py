@@ -83,7 +83,8 @@ def main() -> None:
         (SOURCE / name).write_text((SOURCE / name).read_text().replace("\n\n", f"\n\n{EXTRAS.format(up)}\n\n", 1))
     (SOURCE / "SUMMARY.md").write_text(contents())
     (SITE / "book.toml").write_text(BOOK + old_links.redirects_for_mdbook())
-    subprocess.run(["cargo", "xtask", "playground", "--out", SOURCE / "playground"], cwd=ROOT, check=True)
+    playground = ["--out", str(SOURCE / "playground"), "--lessons", "../lessons/index.html"]
+    subprocess.run(["cargo", "xtask", "playground", *playground], cwd=ROOT, check=True)
     subprocess.run(["trial", "learn", "--out", "src/lessons", "--playground", "../playground/index.html"], cwd=SITE, check=True)
     # This run loses records, so its exit code is not 0.
     subprocess.run(["trial", "-q", "run", "acks-1-power-loss", "--seed", "7", "--out", "run"], cwd=SITE, check=False)

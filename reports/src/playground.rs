@@ -9,6 +9,12 @@ pub fn script(own: &[&str]) -> String {
     format!("'use strict';\n{}", scripts::with_pictures(own).0)
 }
 
+/// Fills the template of the page.
+#[doc(hidden)]
+pub fn index(template: &'static str, engine: &str, lessons: &str) -> String {
+    crate::html::fill(template, &[("engine", &engine), ("lessons", &lessons)])
+}
+
 pub fn style() -> String {
     scripts::style().0
 }
@@ -19,6 +25,12 @@ pub fn step(timeline: &Timeline, index: usize) -> Option<(u64, String)> {
     let fault = &crate::fault::merged(&own).into_iter().next()?;
     let effect = if fault.effects.values().all(|count| *count == 0) { " (no effect)" } else { "" };
     Some((fault.from.as_micros() as u64, crate::fault::phrase(fault, timeline) + effect))
+}
+
+/// The sentence of a harm, followed by its causes.
+#[doc(hidden)]
+pub fn with_causes(entry: &crate::account::Entry) -> String {
+    format!("{} {}", entry.sentence, entry.causes_text()).trim_end().to_owned()
 }
 
 /// The end of an address that opens this run.

@@ -24,6 +24,9 @@ pub(crate) struct PlaygroundArgs {
     /// The folder for the files. It begins at index.html, and needs a web server.
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
+    /// The URL of the published lessons, to which the tour leads.
+    #[arg(long, value_name = "URL")]
+    lessons: Option<String>,
 }
 
 pub(crate) fn playground(root: &Path, args: &PlaygroundArgs) -> Result<()> {
@@ -34,7 +37,7 @@ pub(crate) fn playground(root: &Path, args: &PlaygroundArgs) -> Result<()> {
     stage("WebAssembly", || compile(&work, &tools))?;
 
     let mut pages = cargo(root, &["trial", "playground-files"]);
-    pages.arg(&out);
+    pages.arg(&out).args(args.lessons.iter().flat_map(|url| ["--lessons", url]));
     succeed(pages)?;
 
     // The page unpacks it, because not each server compresses. With the ending .gz, some would let the browser do that first.

@@ -6,14 +6,21 @@
 use maud::{Markup, PreEscaped};
 
 /// What every picture of a cluster needs.
-const PICTURE: [&str; 8] = [
+const PICTURE: [&str; 15] = [
     include_str!("assets/data.js"),
     include_str!("assets/canvas.js"),
     include_str!("assets/pace.js"),
     include_str!("assets/player.js"),
-    include_str!("assets/scene.js"),
-    include_str!("assets/cards.js"),
-    include_str!("assets/cluster.js"),
+    include_str!("assets/picture/changes.js"),
+    include_str!("assets/picture/clients.js"),
+    include_str!("assets/picture/flights.js"),
+    include_str!("assets/picture/scene.js"),
+    include_str!("assets/picture/shapes.js"),
+    include_str!("assets/picture/layout.js"),
+    include_str!("assets/picture/logs.js"),
+    include_str!("assets/picture/cards.js"),
+    include_str!("assets/picture/signs.js"),
+    include_str!("assets/picture/cluster.js"),
     include_str!("assets/stage.js"),
 ];
 /// What turns the events of a run into states.
@@ -44,7 +51,7 @@ const REPORT: [&str; 7] = [
 pub(crate) fn style() -> Markup {
     joined(&[
         include_str!("assets/style.css"),
-        include_str!("assets/cluster.css"),
+        include_str!("assets/picture/cluster.css"),
         include_str!("assets/views/views.css"),
     ])
 }

@@ -64,7 +64,11 @@ impl Measure {
                 let longest = pauses(&report.timeline).into_iter().max().unwrap_or_default();
                 format!("{}, for up to {:.2} s", counted(value as u64, "partition"), longest.as_secs_f64())
             }
-            Measure::LostRecords | Measure::Duplicates | Measure::TruncatedRecords | Measure::ReadableRecords => {
+            Measure::LostRecords => {
+                let noun = if report.timeline.success() == "sent" { "record" } else { "acknowledged record" };
+                format!("{} lost", counted(value as u64, noun))
+            }
+            Measure::Duplicates | Measure::TruncatedRecords | Measure::ReadableRecords => {
                 counted(value as u64, "record")
             }
             Measure::Workers => counted(value as u64, "worker"),

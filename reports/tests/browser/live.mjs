@@ -34,8 +34,8 @@ async function breakByHand(page) {
   const shoot = (name) => screenshots && page.screenshot({ path: join(screenshots, `${name}.png`) })
 
   const first = await until('a leader', leader)
-  await page.waitForSelector('#stage > svg .message.produce')
-  await sees('reads 0 1 2')
+  await page.waitForSelector('#stage > svg .message.record')
+  await sees('3 partitions')
   await press('Add a consumer')
   await sees('member-2 takes over')
 
@@ -67,7 +67,9 @@ async function breakByHand(page) {
   })
   await sees(`${second} becomes leader of`)
 
-  const middle = await page.$eval('[aria-label="Link between controller-1 and controller-3"]', (link) => {
+  const link = `[aria-label^="Link between controller-"][aria-label*="controller-2"]`
+  const ends = await page.$eval(link, ({ ariaLabel }) => ariaLabel.match(/controller-\d/g))
+  const middle = await page.$eval(link, (link) => {
     const { x, y } = link.getPointAtLength(link.getTotalLength() / 2).matrixTransform(link.getScreenCTM())
     return [x, y]
   })
@@ -78,7 +80,7 @@ async function breakByHand(page) {
 
   await press('Save as scenario')
   await until('the saved file', () => read('by-hand.toml'))
-  return first
+  return [first, ends]
 }
 
 writeFileSync(join(folder, 'xdg-open'), `#!/bin/sh\necho "$1" >"${folder}/url"\n`, { mode: 0o755 })
@@ -96,7 +98,7 @@ try {
   page.on('console', (line) => problems.push(line.text()))
   await page.setViewport({ width: 1366, height: 768 })
   await page.goto((await until('the opened URL', () => read('url'))).trim())
-  const crashed = await breakByHand(page)
+  const [crashed, cut] = await breakByHand(page)
   assert.deepEqual(problems, [])
   server.kill('SIGINT')
   assert.deepEqual(await ended, [0, null], 'the served run passes')
@@ -105,7 +107,7 @@ try {
   const run = spawnSync(trial, ['--verbose', 'run', 'by-hand.toml'], options)
   assert.equal(run.status, 0, run.stdout + run.stderr)
   const story = run.stdout.replaceAll(/\s+/g, ' ')
-  for (const line of [`${crashed} crashes`, 'member-2 takes over', 'the network splits: controller-1 | controller-3']) {
+  for (const line of [`${crashed} crashes`, 'member-2 takes over', `the network splits: ${cut.join(' | ')}`]) {
     assert.ok(story.includes(line), `the saved scenario lacks: ${line}\n${run.stdout}`)
   }
   assert.match(story, /becomes leader of demo-0/)

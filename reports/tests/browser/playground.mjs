@@ -3,173 +3,269 @@
 //   node playground.mjs TRIAL [FOLDER OF THE STATIC FILES]      SCREENSHOTS can name a folder for pictures
 
 import assert from 'node:assert/strict'
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
+import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { basename, extname, join, resolve } from 'node:path'
-import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
-import puppeteer from 'puppeteer-core'
+import { DESKTOP, KeyboardStudent, PHONE, Student, launchBrowser, servePlayground } from './student.mjs'
 
 const [trial, files] = [resolve(process.argv[2]), process.argv[3]]
 const folder = mkdtempSync(join(tmpdir(), 'playground-'))
-const problems = []
 const linkTo = (scenario) => `#scenario=${gzipSync(scenario).toString('base64url')}`
+const fingerprintOf = (student) => student.page.evaluate('playground.answer.fingerprint')
 
-class Student {
-  static async at(address, viewport = { width: 1366, height: 768 }) {
-    const page = await browser.newPage()
-    page.setDefaultTimeout(180_000)
-    page.on('pageerror', (error) => problems.push(error.message))
-    page.on('console', (line) => problems.push(line.text()))
-    page.on('request', (sent) => /^(data|blob):/.test(sent.url()) || sent.url().startsWith(home) || problems.push(sent.url()))
-    await page.setViewport(viewport)
-    await page.goto(address)
-    return Object.assign(new Student(), { page }).waits()
-  }
+// The sentence of each stop, and what the picture must show when the stop has played.
+const TOUR = [
+  [/keeps messages in a log/, /broker-1: up, orders-0 leader, log end 3; broker-2.*log end 3/],
+  [/sends a record/, /leader, log end 4; broker-2.*log end 3; broker-3.*log end 3/],
+  [/followers copy/, /log end 4.*log end 4.*log end 4/, /high watermark 3/],
+  [/is committed/, /log end 4/, /high watermark 4.*reads 3 next/],
+  [/consumer read/, /log end 4/, /reads 4 next/],
+  [/leader crashes/, /broker-1: down, orders-0 leader/],
+  [/misses the leader's heartbeats/, /broker-1: down, orders-0 leader/, /0\.[01] s/],
+  [/elects broker-2/, /broker-2: up, orders-0 leader/],
+  [/no record is lost/, /member-1: uses broker-2.*producer-1: uses broker-2/],
+]
 
-  async waits() {
-    await this.page.evaluate(() => window.playground.queue)
-    return this
-  }
+// For each challenge: the settings and the faults that solve it, and the setting that prevents the harm.
+const SOLUTIONS = [
+  { faults: [[3, 'broker-1', 'Cut off']], prevention: ['session timeout', '30 s'] },
+  { settings: [['acks', '1']], faults: [[3, 'broker-1', 'Cut off']], prevention: ['acks', 'all'] },
+  { settings: [['acks', '1']], faults: [[3, 'broker-1', 'More', 'Lose a message']], prevention: ['acks', 'all'] },
+  {
+    settings: [
+      ['min.insync.replicas', '1'],
+      ['unclean elections', 'on'],
+    ],
+    faults: [
+      [3, 'broker-2', 'Crash'],
+      [10, 'broker-1', 'Crash'],
+    ],
+    prevention: ['unclean elections', 'off'],
+  },
+  {
+    settings: [
+      ['racks', '3'],
+      ['replicas', '3'],
+    ],
+  },
+]
 
-  async follows(fragment) {
-    await this.page.evaluate((hash) => new Promise((done) => {
-      addEventListener('hashchange', () => done(), { once: true })
-      location.hash = hash
-    }), fragment)
-    await this.waits()
-  }
-
-  reads(selector) {
-    return this.page.$eval(selector, (one) => one.textContent)
-  }
-
-  async presses(text) {
-    await this.page.locator(`::-p-xpath(//button[.="${text}" and not(ancestor::dialog[not(@open)])])`).click()
-    await this.waits()
-  }
-
-  async chooses(label, value) {
-    assert.deepEqual(await this.page.select(`select[aria-label="${label}"]:enabled`, value), [value])
-    await this.waits()
-  }
-
-  async breaks(node, button, choices = {}) {
-    await this.page.locator(`[aria-label="${node}"]`).click()
-    for (const [label, value] of Object.entries(choices)) await this.chooses(label, value)
-    await this.presses(button)
-    assert.equal(await this.reads('#problem'), '')
-  }
-
-  async tabsTo(name) {
-    for (let presses = 0; presses < 200; presses++) {
-      await this.page.keyboard.press('Tab')
-      const focused = await this.page.evaluate(() => document.activeElement.ariaLabel ?? document.activeElement.textContent)
-      if (focused === name) return
-    }
-    assert.fail(`Tab does not reach ${name}`)
-  }
-
-  async enters(name) {
-    await this.tabsTo(name)
-    await this.page.keyboard.press('Enter')
-    await this.waits()
-  }
-
-  async shoots(name) {
-    for (const value of process.env.SCREENSHOTS ? ['dark', 'light'] : []) {
-      await this.page.emulateMediaFeatures([{ name: 'prefers-color-scheme', value }])
-      await this.page.screenshot({ path: join(process.env.SCREENSHOTS, `${name}-${value}.png`) })
-    }
+async function takeTheTour(student) {
+  await student.presses('Tour')
+  for (const [index, [sentence, picture, texts = /./]] of TOUR.entries()) {
+    if (index) await student.presses('Next')
+    assert.match(await student.reads('#sentence h2'), sentence)
+    assert.match(await student.describesPicture(), picture)
+    assert.match(await student.reads('#stage svg'), texts)
+    await student.shoots(`tour-${index + 1}`)
   }
 }
 
-const SOLUTIONS = {
-  'new-leader': (student) => student.breaks('broker-1', 'Cut', { 'Other end of the link': 'controller-1' }),
-  async 'two-faults'(student) {
-    await student.chooses('acks', '1')
-    await student.breaks('broker-1', 'Cut')
-    assert.match(await student.reads('#life'), /acknowledged/)
-  },
-  async twice(student) {
-    await student.chooses('acks', '1')
-    await student.breaks('broker-1', 'Drop', { 'Direction of the message': 'response' })
-  },
-  async 'acks-all'(student) {
-    await student.chooses('min.insync.replicas', '1')
-    await student.chooses('unclean elections', 'on')
-    await student.breaks('broker-2', 'Crash')
-    await student.page.locator('[aria-label="Time in seconds"]').fill('10')
-    await student.breaks('broker-1', 'Crash')
-  },
-  async 'either-site'(student) {
-    await student.chooses('racks', '3')
-    await student.chooses('replicas', '3')
-  },
+async function expectVerdict(student, verdict, name) {
+  assert.equal(await student.reads('#problem'), '', name)
+  assert.equal(await student.reads('#verdict'), '', `${name}: the verdict waits for the end`)
+  await student.presses('Skip to the end')
+  assert.match(await student.reads('#result'), verdict, `${name}: ${await student.reads('#verdict')}`)
+  assert.doesNotMatch(await student.reads('body'), /[✓✗] (Pass|Fail)/, `${name} has one verdict`)
 }
 
 async function solveEachChallenge(student) {
-  for (const [name, solve] of Object.entries(SOLUTIONS)) {
-    await student.chooses('Challenge', name)
-    assert.match(await student.reads('#result'), /^Not solved/, name)
-    await solve(student)
+  await student.presses('Try a challenge')
+  for (const [index, { settings = [], faults = [], prevention }] of SOLUTIONS.entries()) {
+    const name = `challenge-${index + 1}`
+    assert.match(await student.reads('#task'), new RegExp(`^Challenge ${index + 1} `))
+    await expectVerdict(student, /^Not solved/, name)
+    if (settings.length) await student.presses('Settings')
+    for (const setting of settings) await student.sets(...setting)
+    if (settings.length) await student.presses('Close')
+    for (const [seconds, ...clicks] of faults) {
+      await student.goesTo(seconds)
+      await student.presses(...clicks)
+    }
+    await expectVerdict(student, /Solved/, name)
     await student.shoots(name)
+    if (!prevention) continue
 
-    const teacher = await Student.at(student.page.url())
-    for (const one of [student, teacher]) assert.match(await one.reads('#result'), /Solved!/, name)
-    assert.equal(await teacher.reads('#fingerprint'), await student.reads('#fingerprint'), name)
-    await teacher.page.close()
+    await student.presses('Now prevent it')
+    await student.shoots(`${name}-prevent`)
+    await student.presses('Close')
+    await expectVerdict(student, /^Not prevented/, name)
+    await student.presses('Change the settings')
+    await student.sets(...prevention)
+    await student.presses('Close')
+    await expectVerdict(student, /Prevented/, name)
+    await student.presses('Next challenge')
   }
+  assert.equal(await student.reads('#choose-challenge'), 'Challenges 5/5')
 }
 
-async function playByKeyboard(student) {
-  const calm = await student.reads('#fingerprint')
-  await student.shoots('opening')
-  await student.tabsTo('Time')
-  await student.page.keyboard.press('ArrowRight')
-  await student.enters('broker-1')
-  await student.shoots('menu')
-  await student.enters('Crash')
-  assert.match(await student.reads('#steps'), /^3\.100 s.*broker-1 crashes/)
-  assert.match(await student.reads('#why'), /broker-1 crashes/)
-  assert.equal(await student.page.evaluate(() => document.activeElement.ariaLabel), 'broker-1', 'the focus stays')
+async function learnByKeyboard() {
+  const student = await KeyboardStudent.at(browser, home)
+  await takeTheTour(student)
+  await solveEachChallenge(student)
 
-  await student.enters('Undo')
-  assert.equal(await student.reads('#fingerprint'), calm)
+  await student.presses('Challenges', 'Free play')
+  const calm = await fingerprintOf(student)
+  await student.goesTo(3)
+  await student.presses('broker-1', 'Crash')
+  assert.equal(await student.page.evaluate(() => document.activeElement.ariaLabel), 'broker-1', 'the focus stays')
+  await student.tabsTo(await student.finds('broker-1 crashes'))
+  for (const [isStretch, times] of [
+    [false, /3\.5 s to 11\.5 s/],
+    [true, /3\.5 s to 12\.0 s/],
+  ]) {
+    await student.page.keyboard[isStretch ? 'down' : 'up']('Shift')
+    await student.page.keyboard.press('ArrowRight')
+    assert.match(await (await student.waits()).reads('.fault'), times)
+  }
+  await student.page.keyboard.up('Shift')
+  await student.page.keyboard.press('Delete')
+  assert.equal(await fingerprintOf(await student.waits()), calm)
+  await student.page.close()
+}
+
+async function learnOnAPhone() {
+  const student = await Student.at(browser, home, PHONE)
+  const picture = await student.page.$eval('#stage svg', (svg) => {
+    const sizes = [...svg.querySelectorAll('text')].map(
+      (text) => parseFloat(getComputedStyle(text).fontSize) * svg.getScreenCTM().a,
+    )
+    return { top: svg.getBoundingClientRect().top, smallest: Math.min(...sizes) }
+  })
+  assert.ok(picture.top < 80 && picture.smallest >= 11, JSON.stringify(picture))
+  await takeTheTour(student)
+  await solveEachChallenge(student)
+
+  await student.follows(lesson.hash)
+  await student.presses('broker-2')
+  await student.shoots('menu')
+  await student.presses('More', 'Pause')
+  assert.match(await student.reads('#faults'), /broker-2 stands still/)
+  assert.equal(
+    await student.page.evaluate(() => document.documentElement.scrollWidth),
+    PHONE.width,
+    'the page fits the screen',
+  )
+  await student.page.close()
+}
+
+async function watchAFailover() {
+  const student = await Student.at(browser, home, DESKTOP, 'no-preference')
+  const { page } = student
+  await page.waitForSelector('#stage .message.record')
+  await student.goesTo(3)
+  await student.presses('broker-1', 'Crash')
+  await page.waitForFunction('playground.playback.time > 3.2e6')
+
+  await student.goesTo(4)
+  await student.shoots('leader-down')
+  assert.match(await student.reads('#stage [data-name=broker-1] .session'), /session ends in \d\.\d s/)
+  assert.doesNotMatch(
+    (await student.reads('#leaders')) + (await student.reads('#words')) + (await student.reads('#details')),
+    /broker-2/,
+    'the ending is hidden',
+  )
+
+  const drag = async (selector, seconds) => {
+    const [{ x, y, width, height }, track] = [
+      await (await page.$(selector)).boundingBox(),
+      await (await page.$('#leaders')).boundingBox(),
+    ]
+    const pixels = (track.width * seconds * 1e6) / (await page.evaluate('playground.playback.end'))
+    await page.mouse.move(x + width / 2, y + height / 2)
+    await page.mouse.down()
+    await page.mouse.move(x + width / 2 + pixels, y + height / 2, { steps: 2 })
+    await page.mouse.up()
+    await page.waitForFunction('playground.playback.isPlaying')
+    await student.goesTo(4)
+  }
+  await drag('.fault', 2)
+  await drag('.grip', -3)
+  assert.match(await student.reads('.fault'), /5\.0 s to 10\.0 s/)
+  await page.close()
+}
+
+async function seeTheClassicDemonstrations(student) {
+  const sees = async (...patterns) => {
+    for (const pattern of patterns)
+      assert.match(`${await student.describesPicture()}\n${await student.reads('#sentence')}`, pattern)
+  }
+  await student.goesTo(3)
+  await student.presses('broker-1', 'Crash')
+  await student.goesTo(7)
+  await student.presses('broker-2', 'Crash')
+  await student.goesTo(10.5)
+  await sees(/producer-1: uses broker-3, NOT_ENOUGH_REPLICAS/, /has refused/)
+  assert.match(await student.reads('[data-name=producer-1] .queue'), /^[2-9] waiting/)
+  await student.shoots('refused')
+
+  await student.follows('#challenge=either-site&t=3.000s')
+  assert.equal((await student.page.$$('.card.down')).length, 4)
+
+  await student.presses('Challenges', '1.', 'broker-1')
+  assert.equal(
+    await (await student.finds('Crash')).evaluate((button) => button.disabled),
+    true,
+    'a forbidden fault is disabled',
+  )
+  await student.presses('Close', 'Challenges', '2.', 'Settings')
+  await student.sets('acks', '1')
+  await student.goesTo(3)
+  await student.presses('Close', 'broker-1', 'Cut off')
+  await student.goesTo(9)
+  await sees(
+    /broker-1: up, fenced, orders-0 replaced, but still leads/,
+    /producer-1: uses broker-1/,
+    /broker-1 has been replaced/,
+  )
+  await student.shoots('replaced')
+
+  await student.goesTo(14)
+  await student.chooses('View', 'election')
+  await student.page.waitForFunction(() => location.hash.includes('v=election'))
+  const teacher = await Student.at(browser, student.page.url(), DESKTOP, 'no-preference')
+  assert.deepEqual([await teacher.reads('output'), await teacher.reads('#play')], ['14.0 s', 'Play'])
+  assert.equal(await teacher.reads('.subject'), await student.reads('.subject'))
+  assert.equal(await fingerprintOf(teacher), await fingerprintOf(student))
+  await teacher.page.close()
 }
 
 async function saveAndPaste(student) {
-  await student.presses('Add a consumer')
-  await student.presses('Kill a consumer')
-  await student.breaks('controller-1', 'Hold')
-  assert.doesNotMatch(await student.reads('#steps'), /no effect/)
-  const fingerprint = await student.reads('#fingerprint')
+  await student.presses('Challenges', 'Free play', 'member-1', 'Add a consumer', 'member-1', 'Crash a consumer')
+  await student.presses('controller-1', 'More', 'Delay that message')
+  assert.doesNotMatch(await student.reads('#faults'), /no effect/)
+  const fingerprint = await fingerprintOf(student)
 
-  await student.presses('Scenario file')
-  await student.presses('Save the file')
+  await student.presses('Settings', 'Scenario file', 'Save the file')
   const file = join(folder, 'playground.toml')
   for (let tries = 0; tries < 3000 && !(existsSync(file) && readFileSync(file).length); tries++) await pause(50)
   const run = JSON.parse(spawnSync(trial, ['--format', 'json', 'run', file, '--no-files']).stdout)
   assert.deepEqual([run.faults.length, run.fingerprint], [3, fingerprint])
 
-  await student.presses('Close')
+  await student.presses('Close', 'Remove', 'Undo')
+  assert.equal(await fingerprintOf(student), fingerprint)
   await student.presses('Remove')
-  assert.notEqual(await student.reads('#fingerprint'), fingerprint)
+  assert.notEqual(await fingerprintOf(student), fingerprint)
+  if (!(await student.reads('#drawer'))) await student.presses('Settings')
   await student.presses('Scenario file')
   await student.page.locator('#text').fill(readFileSync(file, 'utf8'))
   await student.presses('Run this text')
-  assert.equal(await student.reads('#fingerprint'), fingerprint)
+  assert.equal(await fingerprintOf(student), fingerprint)
 }
 
 async function followStrangersLinks(student) {
   const markup = '</script><body><img src=x id=stranger>'
   const cluster = 'topic = [{ name = "a" }]\nworkload = [{ produce = { topic = "a", rate = "20/s" } }]'
   for (const [fragment, place, text] of [
-    [linkTo(`name = "a"\nquestion = "${markup}"\nrun.duration = "1s"\n${cluster}`), '#verdict', markup],
+    [
+      `${linkTo(`name = "a"\nquestion = "${markup}"\nrun.duration = "1s"\n${cluster}`)}&t=999s&v=constructor&p=x`,
+      '#verdict',
+      markup,
+    ],
     [linkTo(`name = ${markup}`), '#problem', markup],
     [linkTo('#'.repeat(10_000_000)), '#problem', 'too large'],
     [linkTo(cluster).slice(0, -20), '#problem', 'damaged'],
@@ -180,48 +276,58 @@ async function followStrangersLinks(student) {
   }
 
   // The click comes as soon as the run has begun, however fast the machine is.
-  await student.page.evaluate(() => addEventListener('hashchange', () => setTimeout(() => document.getElementById('cancel').click(), 20), { once: true }))
+  await student.page.evaluate(() =>
+    addEventListener('hashchange', () => setTimeout(() => document.getElementById('cancel').click(), 20), {
+      once: true,
+    }),
+  )
   await student.follows(linkTo(`name = "long"\nrun.duration = "1h"\n${cluster}`))
   assert.equal(await student.reads('#problem'), 'The run was canceled.')
 }
 
-async function tryALessonOnAPhone() {
-  const student = await Student.at(home + lesson.hash, { width: 390, height: 844, isMobile: true, hasTouch: true })
-  assert.match(await student.reads('#life'), /acknowledged/)
-  await student.shoots('phone')
-  await student.page.tap('[aria-label="broker-2"]')
-  await student.shoots('phone-menu')
-  await student.presses('Pause')
-  assert.match(await student.reads('#steps'), /broker-2 stands still/)
-  assert.equal(await student.page.evaluate(() => document.documentElement.scrollWidth), 390, 'the page fits the screen')
+async function reachTheLessons() {
+  const get = (name) => fetch(`${lesson.origin}${lesson.pathname}lessons/${name}`)
+  assert.match(await (await get('index.html')).text(), /href="1\.html"/)
+  assert.match(await (await get('9.html')).text(), /href="\.\.\/index\.html#seed=/)
+  assert.equal((await get('99.html')).status, 404)
 }
 
 function serveFile(request, response) {
   const name = basename(request.url) || 'index.html'
   const types = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' }
-  response.setHeader('content-type', types[extname(name)] ?? 'application/octet-stream').end(readFileSync(join(files, name)))
+  response
+    .setHeader('content-type', types[extname(name)] ?? 'application/octet-stream')
+    .end(readFileSync(join(files, name)))
 }
 
-const native = spawn(trial, ['learn', '3', '--play'], { stdio: ['ignore', 'pipe', 'inherit'] })
-const server = createServer(serveFile).listen(0, '127.0.0.1').unref()
-const lesson = new URL((await once(createInterface(native.stdout), 'line'))[0].split(' ').at(-1))
-const home = files ? `http://127.0.0.1:${server.address().port}/` : lesson.origin + lesson.pathname
+const statics = createServer(serveFile).listen(0, '127.0.0.1').unref()
+const { server, address: lesson } = await servePlayground(trial, '3')
+const home = files ? `http://127.0.0.1:${statics.address().port}/` : lesson.origin + lesson.pathname
 let browser
 try {
-  assert.equal((await fetch(`${lesson.origin}/run`, { method: 'POST', body: '{}' })).status, 403, 'a run needs the token')
-  const executablePath = ['/usr/bin/chromium', '/usr/bin/google-chrome'].find(existsSync)
-  // As root, Chromium starts only without its sandbox.
-  const args = process.getuid?.() === 0 ? ['--no-sandbox'] : []
-  browser = await puppeteer.launch({ executablePath, args, downloadBehavior: { policy: 'allow', downloadPath: folder } })
+  assert.equal(
+    (await fetch(`${lesson.origin}/run`, { method: 'POST', body: '{}' })).status,
+    403,
+    'a run needs the token',
+  )
+  browser = await launchBrowser({ downloadBehavior: { policy: 'allow', downloadPath: folder } })
 
-  const student = await Student.at(home)
-  const tests = [playByKeyboard, saveAndPaste, followStrangersLinks, solveEachChallenge, tryALessonOnAPhone]
-  for (const test of tests) await test(student)
-  assert.deepEqual(problems, [])
+  const tests = [
+    seeTheClassicDemonstrations,
+    saveAndPaste,
+    followStrangersLinks,
+    learnByKeyboard,
+    learnOnAPhone,
+    watchAFailover,
+    reachTheLessons,
+  ]
+  const student = await Student.at(browser, home)
+  for (const test of tests) await student.page.bringToFront().then(() => test(student))
+  assert.deepEqual(Student.problems, [])
   console.log(`chrome: the playground: ${tests.length} passed`)
 } finally {
-  problems.forEach((problem) => console.error(problem))
+  Student.problems.forEach((problem) => console.error(problem))
   await browser?.close()
-  native.kill()
+  server.kill()
   rmSync(folder, { recursive: true })
 }

@@ -10,7 +10,7 @@ import puppeteer from 'puppeteer-core';
 const SHOWN = {
   'lessons/1': [/is down, but still the leader.*session: \d\.\d s left/, /leads orders-0/],
   'lessons/2': [/\d\d records above the high watermark/, /^\d records? above/],
-  'lessons/3': [/^(\d+) records of .*!!!/, /^[^!]*$/],
+  'lessons/3': [/^(\d+) records of .*!!!/, /^1 record of [^!]*never acknowledged[^!]*$/],
   'lessons/4': [/eligible/, /behind/],
   'lessons/5': [/^(\d+) records of .*!!!/, /^No truncation removes/],
   'lessons/6': [/^(\d+) records of .*000001111/, /^No truncation removes/],
@@ -31,7 +31,7 @@ const SHOWN = {
 // Tabs and signs for what the run lacks.
 const ABSENT = {
   'lessons/8': /available|archived|Keys|Racks/,
-  'lessons/13': /Groups|cut link|join a group/,
+  'lessons/13': /Groups|lossy link|refused/,
   'page-failed/report': /Groups|Keys|Racks|missing in this log/,
 };
 
@@ -54,11 +54,8 @@ async function check(page, name, patterns) {
   });
   const offered = (await texts('.views button, .legend')).join();
   if (ABSENT[name]) assert.doesNotMatch(offered, ABSENT[name]);
-  for (const picture of await page.$$('.stage')) {
-    const hints = await picture.$$eval('.replica > title', (all) => all.map((one) => one.textContent));
-    const scales = new Set(hints.map((hint) => hint.replace(/:.*,/, '')));
-    assert.equal(scales.size, new Set(hints.map((hint) => hint.split(':')[0])).size, 'one scale for each partition');
-  }
+  const paragraphs = await page.$$eval('.conclusion p', (all) => all.map((one) => getComputedStyle(one).display));
+  assert.ok(paragraphs.every((display) => display === 'block'), 'paragraphs stay apart');
   const bottom = await page.$eval('.conclusion, #stage .legend', (last) => last.getBoundingClientRect().bottom);
   assert.ok(bottom <= 768, `it ends at ${bottom} px`);
   await page.setViewport({ width: 390, height: 800 });

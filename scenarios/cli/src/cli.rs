@@ -174,7 +174,13 @@ pub enum Command {
     PlaygroundFiles {
         /// Their folder.
         dir: PathBuf,
+        /// The URL of the published lessons.
+        #[arg(long)]
+        lessons: Option<String>,
     },
+    /// Prints the page of the lessons whose file name is on the standard input, or nothing if there is no such page.
+    #[command(hide = true)]
+    PlaygroundLesson,
     /// Lists, prints, creates and validates scenarios.
     #[command(subcommand)]
     Scenario(ScenarioCommand),

@@ -1,7 +1,12 @@
 /** Gets a run from `trial learn --play`, or from WebAssembly in a worker. */
 
 /**
- * @typedef {{ scenario?: string | null, seed?: string | null, challenge?: string | null, edit?: object }} Question
+ * @typedef {{ scenario?: string | null, seed?: string | null, challenge?: string | null, prevent?: boolean, edit?: object }} Question
+ * @typedef {object} Step
+ * @property {number | null} at `null` if the step waits for an event that never happened.
+ * @property {number | null} lasts `null` if the step takes no time, or lasts until the end.
+ * @property {boolean} has_length
+ * @property {string} text
  * @typedef {object} Answer
  * @property {string} scenario With the edit.
  * @property {string} seed
@@ -9,11 +14,15 @@
  * @property {string} verdict
  * @property {string} fingerprint
  * @property {number} duration Until this time, faults can happen. Times are microseconds.
- * @property {{ at: number | null, text: string }[]} steps
+ * @property {Step[]} steps
  * @property {string[]} groups
- * @property {{ name: string, choices: string[], value: string | null, is_free: boolean }[]} controls
+ * @property {{ name: string, help: string, choices: string[], value: string | null, is_free: boolean }[]} controls
  * @property {{ name: string, title: string, task: string, hint: string }[]} challenges
  * @property {string | null} challenge
+ * @property {string | null} task
+ * @property {boolean} prevent Whether this is the second part of the challenge.
+ * @property {boolean} can_prevent Whether the challenge has a second part.
+ * @property {{ words: string[], most: number } | null} allowed The steps that the challenge allows, and their largest number.
  * @property {boolean} is_solved
  * @property {string | null} result Why the challenge is solved, or why not.
  */

@@ -1,15 +1,35 @@
-/** The address holds the run: `#seed=…&challenge=…&scenario=…`. The scenario is gzip in base64url. */
+/**
+ * The address holds the run: `#seed=…&challenge=…&prevent=1&scenario=…`. The scenario is gzip in base64url.
+ * As in a report's address, `&t=14.000s&p=orders-0&v=election` adds the moment, the partition and the view.
+ */
+
+/** @typedef {{ time?: number, partition?: string, view?: string }} Viewpoint */
 
 /** Of a link, and of its unpacked scenario. */
 const MOST_BYTES = 32 * 1024;
 const TOO_LARGE = 'This link is too large. The playground takes at most 32 KiB.';
 
 /** @param {import('./engine.js').Answer} answer */
-export async function fragmentOf({ scenario, seed, challenge }) {
-  const packed = await new Response(new Blob([scenario]).stream().pipeThrough(new CompressionStream('gzip'))).arrayBuffer();
+export async function fragmentOf({ scenario, seed, challenge, prevent }) {
+  const packed = await new Response(
+    new Blob([scenario]).stream().pipeThrough(new CompressionStream('gzip')),
+  ).arrayBuffer();
   const text = btoa(String.fromCharCode(...new Uint8Array(packed)));
   const safe = text.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
-  return `#${new URLSearchParams({ seed, ...(challenge ? { challenge } : {}), scenario: safe })}`;
+  return `#${new URLSearchParams({ seed, ...(challenge && { challenge }), ...(prevent && { prevent: '1' }), scenario: safe })}`;
+}
+
+/** @param {Required<Viewpoint>} viewpoint */
+export function viewpointSuffix({ time, partition, view }) {
+  return `&${new URLSearchParams({ t: `${(Math.floor(time / 1000) / 1000).toFixed(3)}s`, p: partition, v: view })}`;
+}
+
+/** The time is the end of its millisecond, so that everything within it has happened. @param {string} fragment @returns {Viewpoint} */
+export function viewpointOf(fragment) {
+  const fields = new URLSearchParams(fragment.slice(1));
+  const seconds = /^(\d+(\.\d+)?)s$/.exec(fields.get('t') ?? '')?.[1];
+  const time = seconds === undefined ? undefined : Math.round(Number(seconds) * 1000) * 1000 + 999;
+  return { time, partition: fields.get('p') ?? undefined, view: fields.get('v') ?? undefined };
 }
 
 /** Stops after the limit, because a few bytes can unpack to many. @param {string} text */
@@ -36,5 +56,5 @@ export async function questionOf(fragment) {
     throw new Error('This link is damaged. It may have been cut off.');
   });
   if (scenario.size > MOST_BYTES) throw new Error(TOO_LARGE);
-  return { seed, challenge, scenario: await scenario.text() };
+  return { seed, challenge, ...(fields.has('prevent') && { prevent: true }), scenario: await scenario.text() };
 }

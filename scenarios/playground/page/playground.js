@@ -1,15 +1,29 @@
-/** The playground: each click changes the scenario, and runs it again from its seed. */
+/** The playground: each click changes the scenario, runs it again from its seed, and plays on. */
 
-import { clock, element, readRun } from '../../../reports/src/html/assets/older.js';
+import { element, readRun } from '../../../reports/src/html/assets/older.js';
+import { prefersStill } from '../../../reports/src/html/assets/player.js';
 import { ask } from './engine.js';
-import { fragmentOf, questionOf } from './link.js';
-import { FaultMenu } from './menu.js';
-import { part, showConsumers, showReport, showSettings, showSteps, showTask } from './panels.js';
+import { fragmentOf, questionOf, viewpointOf, viewpointSuffix } from './link.js';
+import { FaultMenu, part } from './menu.js';
+import { narrate } from './narrator.js';
+import { outcomeOf, showChallenges, showTask } from './outcome.js';
+import { Playback, SLOW_RATE, USUAL_RATE } from './playback.js';
 import { RunScreen } from './screen.js';
+import { showSettings, toggleDrawer } from './settings.js';
+import { Timeline } from './timeline.js';
+import { TOUR, Tour } from './tour.js';
 
-/** @typedef {import('./engine.js').Question} Question */
+/**
+ * @typedef {import('./engine.js').Question} Question
+ * @typedef {import('./engine.js').Answer} Answer
+ * @typedef {import('./link.js').Viewpoint & { isPaused?: boolean, isTour?: boolean }} Start Without a time, a run plays from its beginning.
+ */
 
 const MOST_UNDONE = 200;
+/** A run without faults begins here, when its logs have some records. Another run begins shortly before its first fault. */
+const [FIRST_MOMENT, BEFORE_FAULT] = [2.2e6, 0.8e6];
+/** A sentence stays for at least this many seconds, so that the student can read it. */
+const LEAST_READING = 1.8;
 
 /** @param {string} download @param {string} text */
 function saveFile(download, text) {
@@ -18,38 +32,103 @@ function saveFile(download, text) {
   setTimeout(() => URL.revokeObjectURL(href), 60000);
 }
 
+/** @param {Answer} answer */
+function beginningOf({ steps, duration }) {
+  const first = Math.min(...steps.map(({ at }) => at ?? Infinity));
+  return first < Infinity ? Math.max(0, first - BEFORE_FAULT) : Math.min(FIRST_MOMENT, duration / 4);
+}
+
+/** A run plays until its last write, and until the last replica is back. @param {import('../../../reports/src/html/assets/picture/scene.js').Scenes} scenes @param {Answer} answer */
+function endOf({ run, activity }, { duration }) {
+  const recovered = Math.max(
+    0,
+    ...run.moments.map(({ at }) => at).filter((at) => run.faults.some(({ to }) => to !== null && at <= to + 3e6)),
+  );
+  const lastWrite = Math.max(...Object.values(activity.sends).map((times) => times.at(-1) ?? 0));
+  return Math.max(1e6, Math.floor(Math.min(run.end, Math.max(duration, recovered + 7e5, lastWrite + 7e5)) / 1e5) * 1e5);
+}
+
 class Playground {
   constructor() {
-    /** @type {import('./engine.js').Answer | null} */
+    /** @type {Answer | null} */
     this.answer = null;
-    /** @type {RunScreen | null} */
-    this.screen = null;
+    /** @type {ReturnType<typeof outcomeOf> | null} */
+    this.outcome = null;
+    /** @type {Tour | null} */
+    this.tour = null;
+    /** The part of the address that holds the run. */
+    this.fragment = '';
     /** What Undo returns to. @type {Question[]} */
     this.past = [];
+    /** @type {Set<string>} */
+    this.solved = new Set();
     /** A click during a run applies to its result. */
     this.queue = Promise.resolve();
     this.stop = new AbortController();
-    this.menu = new FaultMenu((action) => this.addStep(action));
+    /** The sentence on the screen, and for how many seconds it has been there. */
+    this.reading = { sentence: '', seconds: 0 };
+    this.wasPlaying = false;
+    this.addressTimer = 0;
+
+    this.next = {
+      choose: (/** @type {string | null} */ challenge) => this.run(() => ({ challenge })),
+      prevent: () => this.run(() => ({ ...this.#current(), prevent: true })).then(() => toggleDrawer(true)),
+      replay: () => this.#replay(),
+      changeSettings: () => toggleDrawer(true),
+    };
+    /** @type {Playback} */
+    this.playback = new Playback(
+      (time, seconds) => this.#advance(time, seconds),
+      () => this.#draw(),
+    );
+    this.menu = new FaultMenu(
+      (action) => this.#addStep(action),
+      () => this.wasPlaying && this.playback.play(),
+    );
+    /** @type {RunScreen} */
+    this.screen = new RunScreen(
+      (names, event) => this.#openMenu(names, event),
+      () => this.#showPartition(),
+    );
+    this.timeline = new Timeline(this.playback, {
+      replay: this.next.replay,
+      undo: () =>
+        this.run(
+          () => this.past.at(-1),
+          () => this.#viewpoint(),
+        ),
+      reset: () => this.next.choose(this.answer?.challenge ?? null),
+      edit: (edit) => this.#edit(edit),
+      chooseView: (view) => {
+        this.screen.view = view;
+        this.#draw();
+      },
+    });
 
     this.#connectHeader();
     this.#connectEditor();
-    window.onresize = () => this.screen?.draw();
+    new ResizeObserver(() => requestAnimationFrame(() => this.#draw())).observe(part('stage'));
     window.onhashchange = () => this.openLink();
     document.body.onclick = (event) => this.#follow(event);
+    document.onkeydown = (event) => this.#press(event);
   }
 
   #connectHeader() {
-    const challenges = /** @type {HTMLSelectElement} */ (part('challenges'));
-    challenges.onchange = part('reset').onclick = () => {
-      const challenge = challenges.value || null;
-      this.run(() => ({ challenge }));
-    };
-    part('undo').onclick = () => this.run(() => this.past.at(-1));
+    part('start-tour').onclick = () =>
+      this.run(
+        () => TOUR,
+        () => ({ isTour: true }),
+      );
+    part('choose-challenge').onclick = () => this.answer && showChallenges(this.answer, this.solved, this.next);
+    part('open-settings').onclick = () => toggleDrawer(part('drawer').hidden);
+    part('close-settings').onclick = () => toggleDrawer(false);
     part('cancel').onclick = () => this.stop.abort(new Error('The run was canceled.'));
     part('copy').onclick = async () => {
+      this.#writeAddress(true);
       try {
         await navigator.clipboard.writeText(location.href);
         part('copy').textContent = 'Copied';
+        setTimeout(() => (part('copy').textContent = 'Copy link'), 2000);
       } catch {
         part('problem').textContent = 'Copy the address of this page. It holds the run.';
       }
@@ -70,111 +149,222 @@ class Playground {
     };
   }
 
+  /** The arrow keys also suit a presenter's remote control. @param {KeyboardEvent} event */
+  #press(event) {
+    if (document.querySelector('dialog[open]') || event.altKey || event.ctrlKey || event.metaKey) return;
+    const direction = { ArrowRight: 1, PageDown: 1, ArrowLeft: -1, PageUp: -1 }[event.key];
+    if (event.key === 'Escape') toggleDrawer(false);
+    else if (this.tour && direction) this.tour.go(this.tour.index + direction);
+    else if (!this.tour && event.key === ' ' && event.target === document.body) this.timeline.toggle.click();
+    else return;
+    event.preventDefault();
+  }
+
   /** A link within the page must not replace the run in the address. @param {Event} event */
   #follow(event) {
-    const hash = event.target instanceof Element && event.target.closest('a')?.hash;
-    if (!hash) return;
+    const link = event.target instanceof Element && event.target.closest('a[href^="#"]');
+    if (!(link instanceof HTMLAnchorElement)) return;
     event.preventDefault();
-    const time = /^#t=([\d.]+)s/.exec(hash);
-    if (time) this.screen?.player.seek(Number(time[1]) * 1e6 + 999);
-    document.getElementById(time ? 'stage' : hash.slice(1))?.scrollIntoView({ block: 'nearest' });
+    const { time } = viewpointOf(link.hash);
+    if (time !== undefined) this.playback.seek(time);
+    document.getElementById(time === undefined ? link.hash.slice(1) : 'page')?.scrollIntoView();
   }
 
   /** @returns {Question} */
   #current() {
-    return { scenario: this.answer?.scenario, seed: this.answer?.seed, challenge: this.answer?.challenge };
+    const { scenario, seed, challenge, prevent } = this.answer ?? {};
+    return { scenario, seed, challenge, prevent };
+  }
+
+  #viewpoint() {
+    return { time: this.playback.time, partition: this.screen.partition.value, view: this.screen.view };
   }
 
   openLink() {
     const { hash } = location;
-    this.run(() => questionOf(hash));
+    const viewpoint = viewpointOf(hash);
+    if (hash === '#tour') part('start-tour').click();
+    else
+      this.run(
+        () => questionOf(hash),
+        () => ({ ...viewpoint, isPaused: viewpoint.time !== undefined }),
+      );
   }
 
-  /** @param {object} edit */
-  edit(edit) {
-    this.run(() => ({ ...this.#current(), edit }));
+  /** Plays again from the fault that has changed, or from the first fault after a new setting. @param {{ move?: { at_ms: number } }} edit */
+  #edit(edit) {
+    const changed = edit.move ? Math.max(0, edit.move.at_ms * 1000 - BEFORE_FAULT) : Infinity;
+    const start = () => {
+      const restarts = this.#hasEnded() ? !edit.move : 'set' in edit && this.answer?.steps.length;
+      return { ...this.#viewpoint(), time: restarts ? undefined : Math.min(this.playback.time, changed) };
+    };
+    this.run(() => ({ ...this.#current(), edit }), start);
+  }
+
+  /** @param {string[]} names @param {Event} event */
+  #openMenu(names, event) {
+    if (!this.answer || !this.screen.scenes) return;
+    this.wasPlaying = this.playback.isPlaying;
+    this.playback.pause();
+    this.menu.open(names, this.screen.scenes.run, this.answer, event);
   }
 
   /** @param {object} action */
-  addStep(action) {
-    if (!this.screen || !this.answer) return;
-    const { player } = this.screen;
-    player.pause();
-    if (player.time >= this.answer.duration) {
-      part('problem').textContent = `All faults end at ${clock(this.answer.duration)}. Choose an earlier moment.`;
-      return;
-    }
-
-    // The step follows all that the picture shows. The end of its millisecond then shows the step too.
-    const millis = Math.ceil(player.time / 1000);
-    player.seek(millis * 1000 + 999);
-    this.edit({ add: { at: `${millis}ms`, ...action } });
+  #addStep(action) {
+    // Faults cannot start after the traffic has ended. The end of the step's millisecond already shows the step.
+    const millis = Math.floor(Math.min(this.playback.time, (this.answer?.duration ?? 0) - 1e5) / 1000);
+    this.run(
+      () => ({ ...this.#current(), edit: { add: { at: `${millis}ms`, ...action } } }),
+      () => ({ ...this.#viewpoint(), time: millis * 1000 + 999 }),
+    );
   }
 
-  /** @param {() => Question | Promise<Question> | undefined} next It is called when the earlier runs have ended. */
-  run(next) {
+  #replay() {
+    if (this.answer) this.playback.seek(beginningOf(this.answer));
+    this.playback.play();
+  }
+
+  /**
+   * Both functions are called when the earlier runs have ended.
+   * @param {() => Question | Promise<Question> | undefined} next @param {() => Start} start
+   */
+  run(next, start = () => ({})) {
     this.queue = this.queue.then(async () => {
       this.stop = new AbortController();
       part('busy').hidden = false;
       part('problem').textContent = '';
       try {
         const question = await next();
-        if (question) await this.#show(question, await ask(question, this.stop));
+        if (question) await this.#show(question, await ask(question, this.stop), start);
       } catch (error) {
         part('problem').textContent = error instanceof Error ? error.message : `${error}`;
-        this.#redraw(() => {});
+        this.#showControls();
       }
       part('busy').hidden = true;
       part('doing').textContent = 'Running the cluster …';
-      part('undo').ariaDisabled = `${this.past.length === 0}`;
     });
+    return this.queue;
   }
 
-  /** @param {Question} question @param {import('./engine.js').Answer} answer */
-  async #show(question, answer) {
+  /** @param {Question} question @param {Answer} answer @param {() => Start} start */
+  async #show(question, answer, start) {
     // The policy of this page would report the style in the report's head.
     const report = new DOMParser().parseFromString(answer.page.slice(answer.page.indexOf('<body>')), 'text/html');
-    const run = await readRun(report);
-    history.replaceState(null, '', await fragmentOf(answer));
+    const [run, fragment] = [await readRun(report), await fragmentOf(answer)];
+    if (!run.partitions.length) throw new Error('This scenario has no partition to show.');
+    const { time, partition, view, isPaused, isTour = false } = start();
 
-    const isUndo = question === this.past.at(-1);
-    if (isUndo) this.past.pop();
-    else if (this.answer) this.past = [...this.past, this.#current()].slice(-MOST_UNDONE);
-    this.answer = answer;
+    if (question === this.past.at(-1)) this.past.pop();
+    else if (this.answer && !this.tour && !isTour) this.past = [...this.past, this.#current()].slice(-MOST_UNDONE);
+    Object.assign(this, { answer, fragment, outcome: outcomeOf(answer, report, this.next), tour: null });
     Object.assign(part('text'), { value: answer.scenario });
-    part('copy').textContent = 'Copy link';
+    this.#hideOutcome();
+    part('details').hidden = true;
 
-    this.screen?.player.pause();
-    const former = isUndo || question.edit ? this.screen : null;
-    const isAboutRacks = answer.challenge !== null && Object.keys(run.scenery.racks).length > 0;
-    const view = former?.views.name ?? (isAboutRacks ? 'racks' : '');
-    this.#redraw(() => {
-      showReport(answer, report);
-      part('screen').hidden = run.partitions.length === 0;
-      this.screen = run.partitions.length ? new RunScreen(run, (names) => this.#openMenu(names), former, view) : null;
-    });
+    this.screen.load(run, answer.duration, partition, view);
+    const scenes = /** @type {import('../../../reports/src/html/assets/picture/scene.js').Scenes} */ (
+      this.screen.scenes
+    );
+    const hadTourFocus = part('tour').contains(document.activeElement);
+    part('tour').hidden = !document.body.classList.toggle('touring', isTour);
+    if (isTour || (!question.edit && !answer.prevent)) toggleDrawer(false);
+    if (isTour) {
+      this.tour = new Tour(scenes, this.playback, this.next.choose, answer.challenges[0].name);
+      showTask(answer);
+      this.tour.go(0);
+    } else {
+      this.playback.end = endOf(scenes, answer);
+      this.playback.time = Math.min(this.playback.end, time ?? beginningOf(answer));
+      this.#showControls();
+      this.#showPartition();
+      if (isPaused || prefersStill()) this.playback.pause();
+      else this.playback.playOn();
+      if (hadTourFocus) this.timeline.toggle.focus({ preventScroll: true });
+    }
+    this.#writeAddress(Boolean(isPaused));
   }
 
-  /** Sets the controls to the run that is shown, and keeps the focus. @param {() => void} drawRest */
-  #redraw(drawRest) {
-    if (!this.answer) return;
-    const focused = document.activeElement;
+  #showControls() {
+    if (!this.answer || this.tour) return;
     showTask(this.answer);
-    showSettings(this.answer, (edit) => this.edit(edit));
-    showSteps(this.answer, (edit) => this.edit(edit));
-    showConsumers(this.answer, (action) => this.addStep(action));
-    drawRest();
-
-    if (!focused || focused.isConnected) return;
-    const twin = document.querySelector(`[aria-label="${CSS.escape(focused.getAttribute('aria-label') ?? '')}"]`);
-    (twin instanceof HTMLElement || twin instanceof SVGElement ? twin : this.screen?.player.toggle)?.focus({ preventScroll: true });
+    showSettings(this.answer, (edit) => this.#edit(edit));
+    this.timeline.showFaults(this.answer, this.past.length > 0);
   }
 
-  /** @param {string[]} names */
-  #openMenu(names) {
-    if (!this.screen) return;
-    this.screen.player.pause();
-    this.menu.open(names, this.screen.run, this.screen.player.time);
+  #showPartition() {
+    if (this.screen.scenes) this.timeline.showPartition(this.screen.scenes);
+    this.#draw();
+  }
+
+  /** @param {boolean} withViewpoint */
+  #writeAddress(withViewpoint) {
+    history.replaceState(
+      null,
+      '',
+      this.tour ? '#tour' : this.fragment + (withViewpoint ? viewpointSuffix(this.#viewpoint()) : ''),
+    );
+  }
+
+  /** @param {import('../../../reports/src/html/assets/picture/scene.js').Scene} scene */
+  #sentences(scene) {
+    const canAddFaults = this.answer?.allowed?.most !== 0 && !this.answer?.steps.length;
+    return this.tour?.stop.sentences ?? narrate(scene, canAddFaults ? 'Click a broker to break it.' : '');
+  }
+
+  /** @param {number} time @param {number} seconds */
+  #advance(time, seconds) {
+    const { scenes } = this.screen;
+    if (this.tour || !scenes || !this.answer) return this.tour?.advance(time, seconds) ?? time;
+    const next = time + seconds * 1e6 * (scenes.flights.isBusy(time) && !prefersStill() ? SLOW_RATE : USUAL_RATE);
+    // Until the student has added a fault, the cluster keeps moving.
+    if (next >= this.playback.end && !this.answer.steps.length) return beginningOf(this.answer);
+
+    const [sentence] = this.#sentences(scenes.at(next));
+    this.reading.seconds += seconds;
+    if (sentence === this.reading.sentence) return next;
+    if (this.reading.seconds < LEAST_READING && this.#sentences(scenes.at(time))[0] === this.reading.sentence)
+      return time;
+    this.reading = { sentence, seconds: 0 };
+    return next;
+  }
+
+  #hasEnded() {
+    return !this.tour && this.playback.time >= this.playback.end;
+  }
+
+  #hideOutcome() {
+    if (part('verdict').contains(document.activeElement)) this.timeline.toggle.focus({ preventScroll: true });
+    part('verdict').replaceChildren();
+  }
+
+  #showOutcome() {
+    if (!this.answer || !this.outcome || part('verdict').firstChild) return;
+    const { challenge, challenges, is_solved } = this.answer;
+    part('verdict').replaceChildren(...this.outcome.verdict);
+    part('details').replaceChildren(...this.outcome.details);
+    part('details').hidden = false;
+    if (!challenge || !is_solved) return;
+    this.solved.add(challenge);
+    part('choose-challenge').textContent = `Challenges ${this.solved.size}/${challenges.length}`;
+  }
+
+  #draw() {
+    const [{ scenes }, { time, isPlaying }] = [this.screen, this.playback];
+    if (!scenes) return;
+    if (this.#hasEnded()) this.#showOutcome();
+    else this.#hideOutcome();
+    part('sentence').hidden = this.#hasEnded();
+
+    const scene = { ...scenes.at(time), focus: this.tour?.stop.focus };
+    if (!this.tour) {
+      this.timeline.showViews(this.screen.views(this.#hasEnded()), this.screen.view);
+      this.timeline.draw();
+    }
+    this.screen.draw(time, scene, this.#sentences(scene));
+
+    // Browsers limit how often the address may change.
+    clearTimeout(this.addressTimer);
+    if (!isPlaying) this.addressTimer = setTimeout(() => part('problem').textContent || this.#writeAddress(true), 300);
   }
 }
 

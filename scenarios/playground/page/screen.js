@@ -1,56 +1,139 @@
-/** One run in the player and the views that each report has. */
+/** The present moment of a run: the figures, the picture with its legend, and the sentence. */
 
-import { clock, element } from '../../../reports/src/html/assets/older.js';
-import { Player } from '../../../reports/src/html/assets/player.js';
-import { Stage } from '../../../reports/src/html/assets/stage.js';
+import { element } from '../../../reports/src/html/assets/older.js';
+import { ClusterPicture } from '../../../reports/src/html/assets/picture/cluster.js';
+import { Scenes, byName } from '../../../reports/src/html/assets/picture/scene.js';
+import { explainTerms } from '../../../reports/src/html/assets/terms.js';
 import { featuresOf } from '../../../reports/src/html/assets/views/features.js';
-import { ViewChoice } from '../../../reports/src/html/assets/views/views.js';
-import { choice } from './menu.js';
-import { part } from './panels.js';
+import { eventsOf } from '../../../reports/src/html/assets/views/parts.js';
+import { REPLICAS, SubjectPicture, legendOf, viewsOf } from '../../../reports/src/html/assets/views/views.js';
+import { choice, part } from './menu.js';
+import { STEADY } from './playback.js';
 
-/** By then, the logs have some records. */
-const FIRST_MOMENT = 3e6;
+/**
+ * @typedef {import('../../../reports/src/html/assets/older.js').Run} Run
+ * @typedef {import('../../../reports/src/html/assets/picture/scene.js').Scene} Scene
+ */
+
+/** The signs that the legend of the picture needs now. It must not give later events away. @param {Scene} scene */
+function signsOf({ brokers, clients, links, store }) {
+  const replicas = brokers.flatMap(({ replica }) => replica ?? []);
+  const epochs = replicas.flatMap(({ log }) => log.parts.map(({ epoch }) => `epoch-${Math.max(0, epoch) % 6}`));
+  const visible = {
+    acknowledgement: true,
+    lost: replicas.some(({ lost }) => lost.length),
+    removed: replicas.some(({ log }) => log.removed),
+    refusal: clients.some(({ error }) => error),
+    heartbeat: brokers.some(({ timer }) => timer),
+    slow: links.some(({ isCut }) => !isCut),
+    store,
+  };
+  return [...new Set(epochs), ...Object.entries(visible).flatMap(([name, isVisible]) => (isVisible ? [name] : []))];
+}
 
 export class RunScreen {
-  /**
-   * @param {import('../../../reports/src/html/assets/older.js').Run} run
-   * @param {(names: string[]) => void} onChoose
-   * @param {RunScreen | null} former It goes on with the moment and the partition of this one.
-   * @param {string} view
-   */
-  constructor(run, onChoose, former, view) {
-    this.run = run;
-    /** @type {Player} */
-    this.player = new Player(run.moments, run.end, () => this.draw());
-    this.stage = new Stage(run, part('story'), onChoose);
-    this.views = new ViewChoice(() => this.draw(), featuresOf([run]));
-    if (this.views.has(view)) this.views.choose(view);
-
-    const names = [...new Set(run.partitions.map(({ name }) => name))].sort();
-    this.partition = choice('Partition', names.map((name) => [name]));
-    this.partition.value = names.find((name) => name === former?.partition.value) ?? run.focus ?? names[0];
+  /** @param {import('../../../reports/src/html/assets/picture/cluster.js').OnChoose} onChoose @param {() => void} onPartition */
+  constructor(onChoose, onPartition) {
+    this.picture = new ClusterPicture(onChoose, true);
+    this.subject = new SubjectPicture();
+    this.partition = choice('Partition', []);
     this.partition.onchange = () => {
-      this.stage.choose(this.partition.value);
-      this.draw();
+      if (this.scenes) this.#choose(this.scenes.run);
+      onPartition();
     };
+    this.figures = element('dl');
+    part('figures').append(this.partition, this.figures);
+    part('stage').append(this.picture.root, this.subject.root);
 
-    const range = { min: '0', max: `${run.end / 1e6}` };
-    this.slider = element('input', { type: 'range', ariaLabel: 'Time', step: '0.1', ...range });
-    this.seconds = element('input', { type: 'number', ariaLabel: 'Time in seconds', step: 'any', ...range });
-    for (const input of [this.slider, this.seconds]) input.oninput = () => this.player.seek(Math.round(Number(input.value) * 1e6));
-
-    part('player').replaceChildren(...this.player.controls, this.slider, element('label', {}, this.seconds, ' s'));
-    const choices = element('div', { className: 'controls' }, this.views.root, this.partition);
-    part('stage').replaceChildren(this.stage.root, choices, this.views.legend);
-    this.stage.choose(this.partition.value);
-    this.player.seek(former?.player.time ?? FIRST_MOMENT);
+    /** @type {Scenes | null} */
+    this.scenes = null;
+    /** @type {(feature: string) => boolean} */
+    this.has = () => false;
+    this.view = REPLICAS;
+    /** What each part shows, as JSON. @type {Map<Element, string>} */
+    this.shown = new Map();
   }
 
-  draw() {
-    const { time } = this.player;
-    this.slider.value = `${time / 1e6}`;
-    this.slider.ariaValueText = clock(time);
-    if (document.activeElement !== this.seconds) this.seconds.value = `${parseFloat(clock(time))}`;
-    this.stage.draw(this.player, this.views.name);
+  /** @param {Run} run @param {number} duration @param {string} [partition] @param {string} [view] */
+  load(run, duration, partition, view) {
+    // The final checks can create topics of their own.
+    const created = eventsOf(run, ['PartitionChanged']).filter((event) => run.at[event] <= duration);
+    const early = created.length ? created.map((event) => run.partitions[run.partition(event)]) : run.partitions;
+    const all = [...new Set(early.map(({ name }) => name))].sort(byName);
+    const own = all.filter((name) => !name.startsWith('__'));
+    const names = own.length ? own : all;
+    this.partition.replaceChildren(...names.map((name) => element('option', { text: name })));
+    this.partition.value =
+      names.find((name) => name === partition) ??
+      names.find((name) => names.length > 4 && name === run.focus) ??
+      names[0];
+    this.partition.hidden = names.length < 2;
+    this.has = featuresOf([run]);
+    this.view = viewsOf(this.has).find(([name]) => name === view)?.[0] ?? REPLICAS;
+    this.#choose(run);
+  }
+
+  /** @param {Run} run */
+  #choose(run) {
+    this.scenes = new Scenes(run, this.partition.value);
+    this.subject.use(run, this.partition.value);
+  }
+
+  /** The view of truncations shows the end of the run, so it is offered only then. @param {boolean} hasEnded */
+  views(hasEnded) {
+    return viewsOf(this.has).filter(([name]) => name !== 'truncation' || hasEnded || name === this.view);
+  }
+
+  /** Replaces the content of a part only if it has changed. @param {Element} root @param {unknown} state @param {() => Node[]} content */
+  #update(root, state, content) {
+    const key = JSON.stringify(state);
+    if (this.shown.get(root) === key) return;
+    this.shown.set(root, key);
+    root.replaceChildren(...content());
+  }
+
+  /** @param {number} time @param {Scene} scene @param {string[]} sentences */
+  draw(time, scene, sentences) {
+    if (!this.scenes) return;
+    const isReplicas = this.view === REPLICAS;
+    const signs = signsOf(scene);
+    const has = isReplicas ? (/** @type {string} */ feature) => signs.includes(feature) : this.has;
+    this.#update(part('legend'), [this.view, signs], () => [legendOf(this.view, has)]);
+    this.#drawFigures(time, scene, this.scenes);
+    this.#update(part('sentence'), sentences, () => {
+      const explanation = element('p', {}, sentences[1]);
+      explainTerms(explanation);
+      return [element('h2', {}, sentences[0]), explanation];
+    });
+
+    this.subject.root.hidden = !this.picture.root.toggleAttribute('hidden', !isReplicas);
+    if (isReplicas) this.picture.draw(scene, this.scenes.flights.at(time, STEADY));
+    else this.subject.draw(this.view, time, scene);
+  }
+
+  /** @param {number} time @param {Scene} scene @param {Scenes} scenes */
+  #drawFigures(time, { brokers, clients }, scenes) {
+    const roles = brokers.flatMap(({ replica }) => replica?.role ?? []);
+    const inSync = roles.filter((role) => role === 'leader' || role === 'in sync').length;
+    const [acknowledged, unconfirmed, failed] = /** @type {const} */ (['acknowledged', 'unconfirmed', 'failed']).map(
+      (result) => scenes.activity.count(result, time),
+    );
+    const [waiting, lost] = [
+      clients.reduce((sum, client) => sum + (client.waiting ?? 0), 0),
+      scenes.lostUntil(time).length,
+    ];
+    const figures = [
+      unconfirmed && !acknowledged ? ['sent', unconfirmed, ''] : ['acknowledged', acknowledged, 'good'],
+      ['waiting', waiting, waiting > 1 ? 'unsure' : ''],
+      ...(failed ? [['failed', failed, 'bad']] : []),
+      // With acks=0, nobody knows which records were lost.
+      ...(unconfirmed && !acknowledged ? [] : [['lost', lost, lost ? 'bad' : '']]),
+      ['in sync', `${inSync} of ${roles.length}`, inSync < roles.length ? 'unsure' : ''],
+    ];
+    this.#update(this.figures, figures, () =>
+      figures.map(([name, value, look]) =>
+        element('div', { className: `${look}` }, element('dt', {}, `${name}`), element('dd', {}, `${value}`)),
+      ),
+    );
   }
 }

@@ -1,7 +1,7 @@
 //! Tasks for a student. The account of the run decides them, whichever clicks led to it.
 
-use super::controls::{self, MIN_ISR, UNCLEAN};
-use super::edits::{Edit, opening};
+use super::controls::{self, MIN_ISR, SESSION, UNCLEAN};
+use super::edits::{Edit, as_first_released, opening};
 use super::limits;
 use checker::Verdict;
 use reports::RunReport;
@@ -16,6 +16,7 @@ const OF_NETWORK: &[&str] =
     &["isolate", "partition", "drop-request", "drop-response", "delay-request", "delay-response"];
 /// The longest time without writes that a cluster survives. A lost site stays away for 17 s.
 const OUTAGE_MS: u64 = 12_000;
+const LOSE_NOTHING: &str = "Change the settings so that the same faults lose no acknowledged record.";
 
 #[derive(Clone, Copy)]
 pub(crate) struct Challenge {
@@ -28,6 +29,9 @@ pub(crate) struct Challenge {
     pub(crate) free: &'static [&'static str],
     faults: Faults,
     judge: fn(&RunReport) -> Outcome,
+    /// The task of the second part, and the controls that are free in that part. It repeats the student's faults.
+    pub(crate) prevention: Option<(&'static str, &'static [&'static str])>,
+    is_prevention: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -48,6 +52,8 @@ pub(crate) const CHALLENGES: [Challenge; 5] = [
         free: &[],
         faults: Faults::Students(1, &[]),
         judge: has_new_leader,
+        prevention: Some(("Change a setting so that the leader keeps its role through the same fault.", &[SESSION])),
+        is_prevention: false,
     },
     Challenge {
         name: "two-faults",
@@ -58,6 +64,8 @@ pub(crate) const CHALLENGES: [Challenge; 5] = [
         free: &["acks", MIN_ISR],
         faults: Faults::Students(2, &["crash", "pause", "power-loss"]),
         judge: has_lost,
+        prevention: Some((LOSE_NOTHING, &["acks", MIN_ISR])),
+        is_prevention: false,
     },
     Challenge {
         name: "twice",
@@ -68,6 +76,8 @@ pub(crate) const CHALLENGES: [Challenge; 5] = [
         free: &["acks"],
         faults: Faults::Students(1, &[]),
         judge: |report| harm(report, Kind::WrittenTwice, "No record was stored twice."),
+        prevention: Some(("Change a setting so that the same fault stores no record twice.", &["acks"])),
+        is_prevention: false,
     },
     Challenge {
         name: "acks-all",
@@ -78,6 +88,8 @@ pub(crate) const CHALLENGES: [Challenge; 5] = [
         free: &[MIN_ISR, UNCLEAN],
         faults: Faults::Students(3, &["crash", "pause"]),
         judge: has_lost,
+        prevention: Some((LOSE_NOTHING, &["replicas", MIN_ISR, UNCLEAN])),
+        is_prevention: false,
     },
     Challenge {
         name: "either-site",
@@ -88,6 +100,8 @@ pub(crate) const CHALLENGES: [Challenge; 5] = [
         free: &["brokers", "controllers", "racks", "replicas", MIN_ISR],
         faults: Faults::EachSite,
         judge: has_survived,
+        prevention: None,
+        is_prevention: false,
     },
 ];
 
@@ -96,19 +110,28 @@ pub(crate) fn find(name: &str) -> Result<Challenge, String> {
 }
 
 fn harm(report: &RunReport, kind: Kind, otherwise: &str) -> Outcome {
-    report.account().worst(kind).map(|entry| entry.sentence.clone()).ok_or(otherwise.to_owned())
+    report.account().worst(kind).map(reports::playground::with_causes).ok_or(otherwise.to_owned())
 }
 
-fn has_lost(report: &RunReport) -> Outcome {
+fn needs_acks(report: &RunReport) -> Result<(), String> {
     let has_acks = report
         .timeline
         .history
         .ops
         .iter()
         .all(|op| !matches!(&op.kind, checker::OpKind::Send(send) if send.acks == checker::Acks::None));
-    if !has_acks {
-        return Err("With acks=0, no record is acknowledged.".to_owned());
+    if has_acks { Ok(()) } else { Err("With acks=0, no record is acknowledged.".to_owned()) }
+}
+
+fn needs_pass(report: &RunReport) -> Result<(), String> {
+    match report.verdict {
+        Verdict::Pass => Ok(()),
+        _ => Err(reports::failure(report).unwrap_or("The run is inconclusive.".to_owned())),
     }
+}
+
+fn has_lost(report: &RunReport) -> Outcome {
+    needs_acks(report)?;
     harm(report, Kind::Lost, "No acknowledged record was lost.")
 }
 
@@ -121,16 +144,20 @@ fn has_new_leader(report: &RunReport) -> Outcome {
         _ => None,
     });
     let first = leaders.next();
-    match leaders.find(|node| Some(*node) != first) {
-        Some(node) => Ok(format!("{} has taken over.", timeline.node_name(node))),
-        None => Err("orders-0 has kept its leader.".to_owned()),
-    }
+    let successor = leaders.find(|node| Some(*node) != first).ok_or("orders-0 has kept its leader.")?;
+
+    // A broker that keeps running is fenced only when its session expires.
+    let fenced = timeline.observed.iter().find_map(|observed| match &observed.fact {
+        broker_types::Observation::BrokerFenced(fact) if Some(fact.broker) == first => Some(fact.broker),
+        _ => None,
+    });
+    let cause = fenced
+        .map(|node| format!(" The controller got no heartbeat from {} for a whole session.", timeline.node_name(node)));
+    Ok(format!("{} has taken over.{}", timeline.node_name(successor), cause.unwrap_or_default()))
 }
 
 fn has_survived(report: &RunReport) -> Outcome {
-    if report.verdict != Verdict::Pass {
-        return Err(reports::failure(report).unwrap_or("The run is inconclusive.".to_owned()));
-    }
+    needs_pass(report)?;
     match report.account().worst(Kind::WithoutWrites).filter(|entry| entry.amount > OUTAGE_MS) {
         Some(outage) => Err(outage.sentence.clone()),
         None => Ok("The cluster has survived the loss of each site.".to_owned()),
@@ -146,8 +173,38 @@ impl Challenge {
         scenario
     }
 
+    /// The second part of this challenge.
+    pub(crate) fn to_prevent(self) -> Result<Challenge, String> {
+        let (task, free) = self.prevention.ok_or("This challenge has nothing to prevent.")?;
+        Ok(Challenge { task, free, is_prevention: true, ..self })
+    }
+
     pub(crate) fn chooses_faults(&self) -> bool {
         matches!(self.faults, Faults::EachSite)
+    }
+
+    /// The steps that the student may add, and their largest number. `None` if the student cannot change the faults.
+    pub(crate) fn allowed_faults(&self) -> Option<(Vec<&'static str>, usize)> {
+        match self.faults {
+            Faults::Students(most, words) if !self.is_prevention => Some(([OF_NETWORK, words].concat(), most)),
+            _ => None,
+        }
+    }
+
+    fn outcome(&self, report: &RunReport) -> Outcome {
+        if !self.is_prevention {
+            return (self.judge)(report);
+        }
+
+        needs_acks(report)?;
+        let harmless = match (self.judge)(report) {
+            Ok(harm) => return Err(harm),
+            Err(harmless) => harmless,
+        };
+        needs_pass(report)?;
+        // The student should see what safety costs.
+        let outage = report.account().worst(Kind::WithoutWrites).map(|outage| format!(" {}", outage.sentence));
+        Ok(harmless + &outage.unwrap_or_default())
     }
 
     /// Runs and judges a scenario. If the challenge chooses the faults, the scenario gets those of the returned run.
@@ -158,7 +215,7 @@ impl Challenge {
         self.check_settings(scenario)?;
         let run = |scenario: &Scenario| {
             let report = limits::run(scenario, seed);
-            let outcome = (self.judge)(&report);
+            let outcome = self.outcome(&report);
             (report, outcome)
         };
 
@@ -166,6 +223,9 @@ impl Challenge {
             let mut used = scenario.steps.iter().map(|step| step.action.word());
             if let Some(word) = used.find(|word| !OF_NETWORK.contains(word) && !words.contains(word)) {
                 return Err(format!("This challenge does not allow `{word}`."));
+            }
+            if self.is_prevention && scenario.steps.is_empty() {
+                return Err("There is no fault to prevent. Solve the challenge first.".to_owned());
             }
             if scenario.steps.len() > most {
                 return Err(format!("This challenge allows {}. Remove a step first.", counted(most as u64, "fault")));
@@ -190,12 +250,14 @@ impl Challenge {
     fn check_settings(&self, scenario: &Scenario) -> Result<(), String> {
         let mut fair = Scenario { steps: scenario.steps.clone(), ..self.start() };
         fair.run.seed = scenario.run.seed;
+        fair.run.duration.0 = fair.run.duration.0.max(scenario.run.duration.0);
         for name in self.free {
             let control = controls::find(name)?;
             control.set(&mut fair, &control.value(scenario).unwrap_or_default())?;
         }
 
-        if limits::read(&fair.to_toml(), false)?.to_toml() != limits::read(&scenario.to_toml(), false)?.to_toml() {
+        let normal = |scenario: &Scenario| limits::read(&scenario.to_toml(), false).map(|read| read.to_toml());
+        if ![normal(&fair)?, normal(&as_first_released(fair))?].contains(&normal(scenario)?) {
             return Err("This scenario has settings that its challenge does not allow.".to_owned());
         }
         Ok(())

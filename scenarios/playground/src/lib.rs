@@ -16,7 +16,7 @@ use challenges::CHALLENGES;
 use controls::CONTROLS;
 use edits::Edit;
 use reports::RunReport;
-use scenarios_file::{Scenario, SimDuration};
+use scenarios_file::{Scenario, SimDuration, Trigger};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -30,6 +30,9 @@ struct Request {
     /// Without it, that of the scenario, or 1.
     seed: Option<String>,
     challenge: Option<String>,
+    /// Selects the second part of the challenge.
+    #[serde(default)]
+    prevent: bool,
     /// It is applied before the run.
     edit: Option<Edit>,
 }
@@ -42,6 +45,7 @@ pub fn play(request: &str) -> String {
 fn answer(request: &str) -> Result<Value, String> {
     let request: Request = serde_json::from_str(request).map_err(|error| format!("The request is invalid: {error}"))?;
     let challenge = request.challenge.as_deref().map(challenges::find).transpose()?;
+    let challenge = challenge.map(|first| if request.prevent { first.to_prevent() } else { Ok(first) }).transpose()?;
     let mut scenario = match &request.scenario {
         Some(text) => limits::read(text, true)?,
         None => challenge.map_or_else(edits::opening, |challenge| challenge.start()),
@@ -52,10 +56,11 @@ fn answer(request: &str) -> Result<Value, String> {
         }
         None => scenario.run.seed.unwrap_or(1),
     };
+    let allowed = challenge.map(|challenge| challenge.allowed_faults());
+    if allowed == Some(None) && request.edit.as_ref().is_some_and(Edit::changes_steps) {
+        return Err("The faults of this challenge are fixed. Change the settings.".to_owned());
+    }
     if challenge.is_some_and(|challenge| challenge.chooses_faults()) {
-        if matches!(request.edit, Some(Edit::Add(_) | Edit::Remove(_))) {
-            return Err("This challenge chooses the faults for you. Change the settings.".to_owned());
-        }
         scenario.steps.clear();
     }
     if let Some(edit) = request.edit {
@@ -71,7 +76,13 @@ fn answer(request: &str) -> Result<Value, String> {
 
     let controls = CONTROLS.iter().map(|control| {
         let is_free = challenge.is_none_or(|challenge| challenge.free.contains(&control.name));
-        json!({ "name": control.name, "choices": control.choices, "value": control.value(&scenario), "is_free": is_free })
+        json!({
+            "name": control.name,
+            "help": control.help,
+            "choices": control.choices,
+            "value": control.value(&scenario),
+            "is_free": is_free,
+        })
     });
     Ok(json!({
         "scenario": scenario.to_toml(),
@@ -79,24 +90,43 @@ fn answer(request: &str) -> Result<Value, String> {
         "page": reports::page(&report).map_err(|error| error.to_string())?,
         "verdict": report.verdict,
         "fingerprint": format!("{:032x}", report.fingerprint),
-        "duration": scenario.run.duration.0.as_micros() as u64,
+        "duration": micros(scenario.run.duration),
         "steps": steps(&scenario, &report),
         "groups": scenario.memberships().map(|(_, members)| members.group).collect::<Vec<_>>(),
         "controls": controls.collect::<Vec<_>>(),
         "challenges": CHALLENGES.map(|one| json!({ "name": one.name, "title": one.title, "task": one.task, "hint": one.hint })),
         "challenge": request.challenge,
+        "task": challenge.map(|challenge| challenge.task),
+        "prevent": request.prevent && challenge.is_some(),
+        "can_prevent": challenge.is_some_and(|challenge| challenge.prevention.is_some()),
+        "allowed": allowed.map(Option::unwrap_or_default).map(|(words, most)| json!({ "words": words, "most": most })),
         "is_solved": matches!(result, Some(Ok(_))),
         "result": result.map(|(Ok(sentence) | Err(sentence))| sentence),
     }))
 }
 
+fn micros(time: SimDuration) -> u64 {
+    time.0.as_micros() as u64
+}
+
+/// A short label for the cuts that the menu offers. A report lists all nodes on both sides.
+fn cut_in_words(step: &scenarios_file::Step) -> Option<String> {
+    let step = toml::Table::try_from(step).ok()?;
+    let groups: [[String; 1]; 2] = step.get("partition")?.get("groups")?.clone().try_into().ok()?;
+    let [[node], [other]] = groups;
+    Some(if other == "rest" { format!("{node} is cut off") } else { format!("{node} is cut off from {other}") })
+}
+
 fn steps(scenario: &Scenario, report: &RunReport) -> Vec<Value> {
     let describe = |(index, step): (usize, &scenarios_file::Step)| {
-        let length = step.action.lasts().map(|time: SimDuration| format!(", for {time}")).unwrap_or_default();
-        match reports::playground::step(&report.timeline, index) {
-            Some((at, text)) => json!({ "at": at, "text": text + &length }),
-            None => json!({ "at": null, "text": step.action.word() }),
-        }
+        let planned = if let Trigger::At(at) = step.trigger { Some(micros(at)) } else { None };
+        let (fired, text) = reports::playground::step(&report.timeline, index).unzip();
+        json!({
+            "at": planned.or(fired),
+            "text": cut_in_words(step).or(text).unwrap_or_else(|| step.action.word().to_owned()),
+            "lasts": step.action.lasts().map(micros),
+            "has_length": edits::length_field(step).is_some(),
+        })
     };
     scenario.steps.iter().enumerate().map(describe).collect()
 }

@@ -120,3 +120,46 @@ fn the_opening_scenario_has_a_fifth_of_the_events_of_leader_crash() {
         .map(|one| limits::run(&one, 1).events);
     assert!(events[0] * 5 <= events[1], "{events:?}");
 }
+
+#[test]
+fn a_moved_step_keeps_its_place_and_a_late_step_extends_the_run() {
+    let steps = [add("3s", "crash = { node = 'broker-1', down = '8s' }"), add("4s", "pause.node = 'broker-2'")];
+    let moved = |step: usize, at_ms: u64, lasts_ms: Option<u64>| {
+        let edit = json!({ "move": { "step": step, "at_ms": at_ms, "lasts_ms": lasts_ms } });
+        let answer = after(None, &[&steps[..], &[edit]].concat())?;
+        let times = |step: &Value| json!([step["at"], step["lasts"]]);
+        Ok::<_, String>(json!([times(&answer["steps"][0]), times(&answer["steps"][1]), answer["duration"]]))
+    };
+
+    assert_eq!(moved(0, 5000, Some(2500)), Ok(json!([[5_000_000, 2_500_000], [4_000_000, null], 20_000_000])));
+    assert_eq!(moved(1, 15_000, None), Ok(json!([[3_000_000, 8_000_000], [15_000_000, null], 27_000_000])));
+    assert_eq!(moved(1, 4000, Some(1000)), Ok(json!([[3_000_000, 8_000_000], [4_000_000, 1_000_000], 20_000_000])));
+    assert!(moved(2, 0, None).unwrap_err().contains("does not have that step"));
+}
+
+#[test]
+fn preventing_a_loss_needs_a_safe_setting_and_the_same_faults() {
+    let cut = add("3s", "partition = { groups = [['broker-1'], ['rest']], for = '8s' }");
+    let solved = after(Some("two-faults"), &[set("acks", "1"), cut]).unwrap();
+    let prevent = |edit: Value| {
+        answer(
+            &json!({ "scenario": solved["scenario"], "challenge": "two-faults", "prevent": true, "edit": edit })
+                .to_string(),
+        )
+    };
+
+    assert_eq!(prevent(set("acks", "all")).unwrap()["is_solved"], true);
+    for useless in [Value::Null, set("acks", "0"), set(controls::MIN_ISR, "3")] {
+        assert_eq!(prevent(useless.clone()).unwrap()["is_solved"], false, "{useless}");
+    }
+    assert!(prevent(json!({ "remove": 0 })).unwrap_err().contains("are fixed"));
+    let without_faults = answer(&json!({ "challenge": "two-faults", "prevent": true }).to_string());
+    assert!(without_faults.unwrap_err().contains("no fault to prevent"));
+}
+
+#[test]
+fn the_challenge_in_a_released_link_still_runs() {
+    let link: Value = serde_json::from_str(include_str!("../../../released/8a84836/playground-link.json")).unwrap();
+    let request = json!({ "scenario": link["scenario"], "challenge": link["challenge"], "edit": set("acks", "1") });
+    assert_eq!(answer(&request.to_string()).unwrap()["result"], "No acknowledged record was lost.");
+}

@@ -96,7 +96,7 @@ class Lesson {
 
   /** One clock for both runs, which stops at the moments of either. */
   #newPlayer() {
-    const runs = this.sides.map((side) => side.stage.scenes.run);
+    const runs = this.sides.map((side) => side.stage.run);
     const moments = new Map(runs.flatMap((run) => run.moments).map((moment) => [momentKey(moment), moment]));
     const end = Math.max(...runs.map((run) => run.end));
     const player = new Player(

@@ -1,13 +1,15 @@
 /** The page of `trial serve`: the picture of a running cluster, and buttons that break it through the control interface. */
 
-import { ClusterPicture } from './cluster.js';
 import { Run, clock, element, unpack } from './older.js';
-import { CLIENTS, FLIGHT, Scenes, byName, faultsAt, shownPartitions } from './scene.js';
+import { recentlyUsed } from './picture/clients.js';
+import { ClusterPicture } from './picture/cluster.js';
+import { FLIGHT, plainSign } from './picture/flights.js';
+import { CLIENTS, Scenes, byName, faultsAt } from './picture/scene.js';
 import { Caption, markLine, momentKey } from './stage.js';
 import { REPLICAS, SubjectPicture, ViewChoice } from './views/views.js';
 
 /**
- * @typedef {import('./scene.js').Scene} Scene
+ * @typedef {import('./picture/scene.js').Scene} Scene
  * @typedef {{ leader: string | null, leader_epoch: number, replicas: string[], isr: string[], eligible: string[], logs: Record<string, number[]> }} LivePartition
  * @typedef {object} Picture The answer to `GET picture`.
  * @property {number} time_ms
@@ -21,11 +23,13 @@ import { REPLICAS, SubjectPicture, ViewChoice } from './views/views.js';
  * @property {Record<string, LivePartition>} partitions
  * @property {string[]} own_groups
  * @property {string[]} clients
- * @property {(import('./scene.js').Flow & { at: number, took: number })[]} messages
+ * @property {(import('./picture/flights.js').Flow & { at: number, took: number })[]} messages
  * @property {{ moments: import('./older.js').Moment[], faults: import('./older.js').Fault[], owners: Record<string, string[]>, observers: string[] }} story
  */
 
 const POLL_MS = 150;
+/** The signs that need the events of a finished run. */
+const NOT_LIVE = /^(epoch-\d|acknowledgement|refusal|progress|store|service)$/;
 /** The label of a button, its step, and the key of the step's length. */
 const NODE_STEPS = [
   ['Crash', 'crash', 'down'],
@@ -43,30 +47,41 @@ async function control(path, body) {
   return answer;
 }
 
-/** @param {Picture} picture @param {string} selected @returns {Scene} */
-function liveScene(picture, selected) {
+/**
+ * @param {Picture} picture @param {string} selected
+ * @param {Map<string, Map<string, number>>} requests When each client last sent a request for data to each broker.
+ * @returns {Scene}
+ */
+function liveScene(picture, selected, requests) {
   const { links, processes } = faultsAt(picture.story.faults, picture.nodes, picture.time_ms * 1000 + 999);
-  /** @type {(name: string) => import('./scene.js').Process} */
+  /** @type {(name: string) => import('./picture/scene.js').Process} */
   const process = (name) => (picture.down.includes(name) ? 'down' : (processes.get(name) ?? 'up'));
   const brokers = Object.keys(picture.brokers).sort(byName);
-  const shown = shownPartitions(Object.keys(picture.partitions), selected, brokers.length);
-  /** @type {(name: string, partition: string) => import('./scene.js').Replica[]} */
-  const replica = (name, partition) => {
-    const state = picture.partitions[partition];
-    if (!state?.replicas.includes(name)) return [];
+  const others = Object.keys(picture.partitions).filter((name) => name !== selected && !name.startsWith('__'));
+  /** @type {(name: string) => import('./picture/scene.js').Replica | undefined} */
+  const replica = (name) => {
+    const state = picture.partitions[selected];
+    if (!state?.replicas.includes(name)) return undefined;
     const [end, high] = state.logs[name] ?? [0, 0];
-    const follows = state.isr.includes(name) ? 'in sync' : state.eligible.includes(name) ? 'eligible' : 'not in sync';
+    const asFollower = state.isr.includes(name)
+      ? 'in sync'
+      : state.eligible.includes(name)
+        ? 'eligible'
+        : 'not in sync';
     const log = { start: 0, end, high, cleaned: 0, parts: [{ from: 0, to: end, epoch: 0 }], removed: null };
-    return [{ partition, role: state.leader === name ? 'leader' : follows, epoch: state.leader_epoch, log, lost: [] }];
+    const follows =
+      state.leader && state.leader !== name && requests.get(name)?.has(state.leader) ? state.leader : undefined;
+    return { role: state.leader === name ? 'leader' : asFollower, follows, epoch: state.leader_epoch, log, lost: [] };
   };
   return {
+    partition: selected,
     links,
-    showsAll: Object.keys(picture.partitions).every((name) => name.startsWith('__') || shown.includes(name)),
     brokers: brokers.map((name) => ({
       name,
       process: process(name),
       standing: picture.brokers[name].fenced ? 'fenced' : '',
-      replicas: shown.flatMap((partition) => replica(name, partition)),
+      replica: replica(name),
+      alsoLeads: others.filter((partition) => picture.partitions[partition].leader === name).sort(byName),
     })),
     controllers: picture.voters.map((name) => {
       const isActive = name === picture.controller;
@@ -78,9 +93,12 @@ function liveScene(picture, selected) {
         isObserver: picture.story.observers.includes(name),
       };
     }),
-    clients: [...picture.clients]
-      .sort(byName)
-      .map((name) => ({ name, process: process(name), partitions: picture.story.owners[name] ?? [] })),
+    clients: [...picture.clients].sort(byName).map((name) => ({
+      name,
+      process: process(name),
+      partitions: picture.story.owners[name] ?? [],
+      uses: recentlyUsed([...(requests.get(name) ?? [])]),
+    })),
   };
 }
 
@@ -92,10 +110,15 @@ class Live {
     this.received = 0;
     /** The messages on the screen, by flow and time. @type {Map<string, Picture['messages'][0]>} */
     this.messages = new Map();
+    /** @type {Map<string, Map<string, number>>} */
+    this.requests = new Map();
     this.cluster = new ClusterPicture((names, event) => this.#openMenu(names, event));
     this.caption = new Caption();
     this.subject = new SubjectPicture();
-    this.views = new ViewChoice(() => (this.eventsDue = 0));
+    this.views = new ViewChoice(
+      () => (this.eventsDue = 0),
+      (feature) => !NOT_LIVE.test(feature),
+    );
     /** When the events of the run are fetched again. */
     this.eventsDue = 0;
     this.story = element('ol', { className: 'story' });
@@ -230,8 +253,7 @@ class Live {
     const { head, events, time } = await control('events');
     const run = new Run(head, await unpack(events));
     run.traffic = new Run({ columns: { events: 0, tables: [] }, nodes: [], sessions: [] }, new Uint8Array());
-    const scenes = new Scenes(run);
-    scenes.choose(this.partition.value);
+    const scenes = new Scenes(run, this.partition.value);
     this.subject.use(run, this.partition.value);
     this.subject.draw(name, time, { ...scenes.at(time), clients: this.scene?.clients ?? [] });
     // The cluster stands still while it answers, so a long run is asked less often.
@@ -260,7 +282,12 @@ class Live {
     this.group.hidden = picture.own_groups.length < 2;
     this.toggle.textContent = picture.paused ? '▶ Continue' : '❚❚ Pause';
     this.clock.textContent = clock(picture.time_ms * 1000);
-    for (const one of picture.messages) this.messages.set(JSON.stringify(one), one);
+    for (const message of picture.messages) {
+      const { from, to, kind, isResponse, at } = message;
+      this.messages.set(JSON.stringify(message), message);
+      if (isResponse || !['produce', 'fetch'].includes(kind)) continue;
+      this.requests.set(from, (this.requests.get(from) ?? new Map()).set(to, at));
+    }
     const { moments } = picture.story;
     const key = moments.map(momentKey).join('\n');
     if (key !== this.storyKey) {
@@ -271,7 +298,7 @@ class Live {
       markLine(this.story, moments.length - 1);
     }
     this.caption.show(moments.at(-1));
-    this.scene = liveScene(picture, this.partition.value);
+    this.scene = liveScene(picture, this.partition.value, this.requests);
     this.draw();
   }
 
@@ -283,7 +310,8 @@ class Live {
     const flights = [...this.messages].flatMap(([key, one]) => {
       const share = (time - one.at) / Math.max(one.took, FLIGHT * 1e6);
       if (share >= 1) this.messages.delete(key);
-      return share >= 0 && share < 1 ? [{ ...one, share }] : [];
+      const sign = plainSign(one);
+      return sign && share >= 0 && share < 1 ? [{ ...one, sign, share }] : [];
     });
     this.cluster.draw(this.scene, flights);
   }

@@ -56,7 +56,7 @@ export class Run {
   hosts: string[];
   nodeIndex: Map<number, number>;
   partitions: { index: number; topic: number; name: string }[];
-  scenery: { racks: Record<number, string>; session_ms: number; fetch_timeout_ms: number };
+  scenery: { racks: Record<number, string>; session_ms: number; heartbeat_ms: number; fetch_timeout_ms: number };
   /** The view and the time at which the page opens. */
   opening: { view: string; at: number | null };
   /** Times in which messages came steadily. A flow is their kind, sender and receiver. */
@@ -74,7 +74,9 @@ export class Run {
   plots: Plot[];
   plot_step: number;
   outages: number[][];
-  lost: { partition: string; offset: number; leader_epoch: number | null; acknowledged: number }[];
+  lost: { partition: string; offset: number; leader_epoch: number | null; acknowledged: number; lost: number | null }[];
+  /** By partition: the time, the client, whether it writes, its broker, and the error of that broker. */
+  routes: Record<string, [number, string, boolean, string, string | null][]>;
   /** The sample of the messages. Its actors are `hosts`. */
   traffic: Run;
   get(event: number, field: string): number;
@@ -93,6 +95,7 @@ export interface Segment {
 export interface State {
   store: Map<number, Segment>;
   replicas: Map<number, Log>;
+  beliefs: Map<number, { leads: boolean; follows?: number }>;
   assigned: number[];
   isr: number[];
   eligible: number[];

@@ -1,8 +1,8 @@
 /** One run as it plays: the sentence of the moment above the picture of the cluster, and its line in the story. */
 
-import { ClusterPicture } from './cluster.js';
+import { ClusterPicture } from './picture/cluster.js';
 import { clock, element } from './older.js';
-import { Scenes } from './scene.js';
+import { Scenes } from './picture/scene.js';
 import { explainTerms } from './terms.js';
 import { REPLICAS, SubjectPicture } from './views/views.js';
 
@@ -47,32 +47,28 @@ export function markLine(story, index) {
 }
 
 export class Stage {
-  /**
-   * @param {import('./older.js').Run} run
-   * @param {Element} story Its list of lines.
-   * @param {import('./cluster.js').OnChoose} [onChoose]
-   */
-  constructor(run, story, onChoose) {
+  /** @param {import('./older.js').Run} run @param {Element} story Its list of lines. */
+  constructor(run, story) {
+    this.run = run;
     this.story = story;
-    this.scenes = new Scenes(run);
+    /** @type {Scenes | null} */
+    this.scenes = null;
     this.own = new Map(run.moments.map((moment) => [momentKey(moment), moment]));
     this.caption = new Caption();
-    this.picture = new ClusterPicture(onChoose);
+    this.picture = new ClusterPicture();
     this.subject = new SubjectPicture();
     this.root = element('div', { className: 'stage' }, this.caption.root, this.picture.root, this.subject.root);
-    /** @type {import('./pace.js').Pace | null} */
-    this.pace = null;
   }
 
   /** @param {string} partition */
   choose(partition) {
-    this.scenes.choose(partition);
-    this.subject.use(this.scenes.run, partition);
+    this.scenes = new Scenes(this.run, partition);
+    this.subject.use(this.run, partition);
   }
 
   /** @param {import('./player.js').Player} player It can have the moments of other runs, too. @param {string} view */
   draw({ time, pace, moments, shown }, view) {
-    if (pace !== this.pace) this.scenes.follow((this.pace = pace));
+    if (!this.scenes) return;
     const past = moments
       .slice(0, shown)
       .flatMap((moment) => this.own.get(momentKey(moment)) ?? [])
@@ -80,7 +76,7 @@ export class Stage {
     this.caption.show(past[0]);
     markLine(this.story, past.find(({ line }) => line !== undefined)?.line ?? -1);
     this.subject.root.hidden = !this.picture.root.toggleAttribute('hidden', view !== REPLICAS);
-    if (view === REPLICAS) this.picture.draw(this.scenes.at(time), this.scenes.flights(time, pace));
+    if (view === REPLICAS) this.picture.draw(this.scenes.at(time), this.scenes.flights.at(time, pace));
     else this.subject.draw(view, time, this.scenes.at(time));
   }
 }

@@ -6,6 +6,8 @@ class State {
     this.replicas = new Map();
     /** Nodes whose process is down. */
     this.down = new Set();
+    /** The role in which each running replica acts: `{ leads, follows }`. The controller may have decided otherwise. */
+    this.beliefs = new Map();
     this.leader = -1;
     this.epoch = -1;
     this.version = -1;
@@ -30,6 +32,7 @@ class State {
       [...this.replicas].map(([node, log]) => [node, { ...log, parts: log.parts.map((part) => ({ ...part })) }]),
     );
     copy.down = new Set(this.down);
+    copy.beliefs = new Map(this.beliefs);
     copy.store = new Map(this.store);
     copy.markers = new Map(this.markers);
     copy.facts = new Map([...this.facts].map(([node, facts]) => [node, new Map(facts)]));
@@ -142,18 +145,22 @@ const CHANGES = {
   },
   ReplicaRemoved(state, run, i, node, at) {
     state.replicas.delete(node);
+    state.beliefs.delete(node);
     state.set(node, 'Role', 'removed', at);
   },
   ReplicaOffline(state, run, i, node, at) {
+    state.beliefs.delete(node);
     state.set(node, 'Role', 'offline', at);
   },
   ReplicaPlaced(state, run, i, node, at) {
     state.set(node, 'Log directory', run.get(i, 'directory'), at);
   },
   BecameLeader(state, run, i, node, at) {
+    state.beliefs.set(node, { leads: true });
     state.set(node, 'Role', `leader, epoch ${run.get(i, 'leader_epoch')}`, at);
   },
   BecameFollower(state, run, i, node, at) {
+    state.beliefs.set(node, { leads: false, follows: run.nodeIndex.get(run.get(i, 'leader')) });
     state.set(node, 'Role', `follower, epoch ${run.get(i, 'leader_epoch')}`, at);
   },
   PartitionChanged(state, run, i) {
@@ -182,6 +189,7 @@ const CHANGES = {
   },
   Stopped(state, run, i, node, at) {
     state.down.add(node);
+    state.beliefs.set(node, { leads: false });
     state.facts.set(node, new Map([['Process', { value: 'down', at }]]));
   },
   QuorumEpoch(state, run, i, node, at) {

@@ -32,16 +32,14 @@ pub fn serve_playground(files: Vec<(&'static str, String)>, ready: &dyn Fn(Strin
 
 async fn handle(files: Vec<(&'static str, Bytes)>, Call { method, path, body }: Call) -> Result<Answer, Failure> {
     if method == Method::POST && path == "run" {
-        let failure = |why: String| (StatusCode::INTERNAL_SERVER_ERROR, why);
-        let output = run(&body).await.map_err(|error| failure(format!("The run has failed: {error}")))?;
-        if !output.status.success() {
-            return Err(failure(format!(
-                "The run has crashed ({}). {:.2000}",
-                output.status,
-                String::from_utf8_lossy(&output.stderr)
-            )));
+        return Ok(Answer::File("application/json", output_of("playground-run", &body).await?));
+    }
+    if let Some(name) = path.strip_prefix("lessons/").filter(|_| method == Method::GET) {
+        let page = output_of("playground-lesson", name).await?;
+        if page.is_empty() {
+            return Err((StatusCode::NOT_FOUND, "there is no such lesson".to_owned()));
         }
-        return Ok(Answer::File("application/json", output.stdout.into()));
+        return Ok(Answer::File(HTML, page));
     }
 
     let path = if path.is_empty() { "index.html" } else { &path };
@@ -55,10 +53,20 @@ async fn handle(files: Vec<(&'static str, Bytes)>, Call { method, path, body }: 
     Ok(Answer::File(content, bytes))
 }
 
-async fn run(request: &str) -> io::Result<Output> {
+async fn output_of(subcommand: &str, request: &str) -> Result<Bytes, Failure> {
+    let failure = |why: String| (StatusCode::INTERNAL_SERVER_ERROR, why);
+    let output = run(subcommand, request).await.map_err(|error| failure(format!("The run has failed: {error}")))?;
+    if !output.status.success() {
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        return Err(failure(format!("The run has crashed ({}). {stderr:.2000}", output.status)));
+    }
+    Ok(output.stdout.into())
+}
+
+async fn run(subcommand: &str, request: &str) -> io::Result<Output> {
     let _place = PLACES.acquire().await;
     let mut command = tokio::process::Command::new(scenarios_program::version::program()?);
-    command.arg("playground-run").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.arg(subcommand).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
 
     let mut child = command.kill_on_drop(true).spawn()?;
     if let Some(mut input) = child.stdin.take() {

@@ -132,8 +132,6 @@ fn save(lesson: &Lesson, number: usize, runs: &[Finished]) -> ExitCode {
 /// Replaces the pages of an earlier site, but no other file.
 fn write_site(folder: &Path, playground: Option<&str>, show: Progress) -> std::io::Result<()> {
     let all: Vec<Lesson> = (1..).map_while(lesson).collect();
-    let titles: Vec<(&str, &str)> =
-        all.iter().map(|lesson| (lesson.title.as_str(), lesson.question.as_str())).collect();
     let names = (1..=all.len()).map(|number| format!("{number}.html")).chain([INDEX.to_owned()]);
     if let Some(name) = names.into_iter().find(|name| is_foreign(&folder.join(name))) {
         return Err(std::io::Error::other(format!(
@@ -147,7 +145,7 @@ fn write_site(folder: &Path, playground: Option<&str>, show: Progress) -> std::i
         }
         std::fs::write(folder.join(format!("{number}.html")), lesson.site_page(&lesson.run(|_| {}), playground)?)?;
     }
-    std::fs::write(folder.join(INDEX), reports::lessons::index_page(&titles))
+    std::fs::write(folder.join(INDEX), lessons::index_page())
 }
 
 fn is_foreign(path: &Path) -> bool {

@@ -151,7 +151,8 @@ pub fn main(cli: Cli) -> ExitCode {
         }
         Command::Mutants(args) => mutants::mutants(&args, &common).unwrap_or_else(|code| code),
         Command::PlaygroundRun => playground::run(),
-        Command::PlaygroundFiles { dir } => playground::write_files(&dir),
+        Command::PlaygroundFiles { dir, lessons } => playground::write_files(&dir, lessons.as_deref()),
+        Command::PlaygroundLesson => playground::lesson_page(),
         Command::Worker => code(explore::worker()),
         Command::Bugs(command) => bugs::bugs(&command, &common),
         Command::Doctor(args) => doctor::doctor(&args, &common),

@@ -135,6 +135,14 @@ impl Value {
     }
 }
 
+/// The page that lists all lessons.
+pub(crate) fn index_page() -> String {
+    let all: Vec<Lesson> = (1..).map_while(lesson).collect();
+    let titles: Vec<(&str, &str)> =
+        all.iter().map(|lesson| (lesson.title.as_str(), lesson.question.as_str())).collect();
+    reports::lessons::index_page(&titles)
+}
+
 impl Lesson {
     /// Runs the scenario once with each value of the setting. `progress` gets each value before its run.
     ///

@@ -1,22 +1,13 @@
 /** Elections: the timers of brokers and voters, the votes, and the metadata log. */
 
 import { History, clock, element } from '../older.js';
+import { activeController, silence } from '../picture/scene.js';
 import { box, counted, eventsOf, hue, numbers, replayed, tenths, tile } from './parts.js';
 
 /** @typedef {import('../older.js').Run} Run */
 
 /** @type {Record<string, string>} */
 const DECISIONS = { BrokerRegistered: 'registers', BrokerFenced: 'is fenced', BrokerUnfenced: 'is unfenced' };
-
-/**
- * How long messages of a kind have not arrived. `undefined` if that is unknown.
- * @param {Run} run @param {string[]} flow Its kind, sender and receiver. @param {number} since @param {number} time
- */
-function silence({ contacts }, flow, since, time) {
-  if (!contacts.length || flow[1] === flow[2]) return undefined;
-  const last = contacts.filter((one) => one.flow.join() === flow.join() && one.from <= time).at(-1);
-  return Math.max(0, time - Math.max(since, last?.to ?? 0));
-}
 
 /** @param {string} what @param {number | undefined} silent @param {number} limitMs */
 function timer(what, silent, limitMs) {
@@ -77,9 +68,7 @@ export const ELECTION = {
     return (time, { controllers, brokers }) => {
       const [{ epoch, votes, follows, log }, { replicas }] = [quorumAt(time), history.at(time)];
       const voters = controllers.filter((one) => !one.isObserver);
-      const [active] = controllers
-        .filter((one) => one.role === 'active' && one.process !== 'down')
-        .sort((a, b) => b.epoch - a.epoch);
+      const active = activeController(controllers);
       const end = Math.ceil(Math.max(0, ...[...replicas.values()].map((one) => one.end)) / 4) * 4;
       const above = controllers.map(({ name, process, role, isObserver }) => {
         const [own, [leader, since]] = [replicas.get(run.actors.indexOf(name)), follows.get(name) ?? [name, 0]];
@@ -107,8 +96,8 @@ export const ELECTION = {
         );
       });
       let headline = `${shown} has no leader.`;
-      const below = brokers.map(({ name, process, standing, replicas: own }) => {
-        const role = own.find((one) => one.partition === shown)?.role ?? 'no replica';
+      const below = brokers.map(({ name, process, standing, replica }) => {
+        const role = replica?.role ?? 'no replica';
         const silent =
           active && !standing
             ? silence(run, ['broker-heartbeat', name, active.name], follows.get(active.name)?.[1] ?? 0, time)

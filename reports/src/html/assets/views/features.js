@@ -10,7 +10,6 @@ function featuresOfRun(run) {
   /** @type {(...kinds: string[]) => boolean} */
   const has = (...kinds) =>
     eventsOf(run, kinds).some((event) => !run.partitions[run.partition(event)]?.name.startsWith('__'));
-  const onLinks = run.faults.filter(({ links }) => links.length);
   const brokers = run.nodes.filter(({ name }) => name.startsWith('broker'));
   const all = {
     election: true,
@@ -27,12 +26,24 @@ function featuresOfRun(run) {
     lost: run.lost.length > 0,
     removed: has('Truncated') || run.faults.some(({ kind }) => ['power-loss', 'wipe'].includes(kind)),
     store: has('RemoteSegmentChanged'),
-    epochs: eventsOf(run, ['PartitionChanged']).some((event) => run.get(event, 'leader_epoch') > 0),
-    cut: onLinks.some((fault) => fault.is_cut),
-    slow: onLinks.some((fault) => !fault.is_cut),
+    slow: run.faults.some((fault) => fault.links.length > 0 && !fault.is_cut),
+    record: has('send'),
+    acknowledgement: has('send'),
+    progress: has('Appended'),
+    refusal: Object.values(run.routes).some((routes) => routes.some(([, , isWrite, , error]) => isWrite && error)),
+    heartbeat: eventsOf(run, ['BrokerFenced']).length > 0,
   };
   const messages = eventsOf(run.traffic, ['Message']).map((event) => run.traffic.text(event, 'kind'));
-  return [run.opening.view, ...messages, ...Object.entries(all).flatMap(([name, holds]) => (holds ? [name] : []))];
+  const appends = eventsOf(run, ['Appended']).filter(
+    (event) => !run.partitions[run.partition(event)].name.startsWith('__'),
+  );
+  const epochs = new Set(appends.map((event) => `epoch-${run.get(event, 'leader_epoch') % 6}`));
+  return [
+    run.opening.view,
+    ...messages,
+    ...epochs,
+    ...Object.entries(all).flatMap(([name, holds]) => (holds ? [name] : [])),
+  ];
 }
 
 /** @param {import('../older.js').Run[]} runs @returns {(feature: string) => boolean} */

@@ -1,6 +1,6 @@
 /** Groups: partitions that move between the members of a consumer group, and the records that members of a share group hold. */
 
-import { byName, tenuresAt } from '../scene.js';
+import { byName, tenuresAt } from '../picture/scene.js';
 import { atMost, box, counted, eventsOf, hue, replayed, tenths, tile } from './parts.js';
 import { sharePainters } from './shares.js';
 

@@ -5,7 +5,7 @@ import { eachEvent, element } from '../older.js';
 /**
  * @typedef {import('../older.js').Run} Run
  * @typedef {{ headline: string, body: HTMLElement[] }} Drawing
- * @typedef {(time: number, scene: import('../scene.js').Scene) => Drawing} Painter
+ * @typedef {(time: number, scene: import('../picture/scene.js').Scene) => Drawing} Painter
  * @typedef {object} View
  * @property {string} label
  * @property {string[][]} legend The look of a sign, its text, its meaning, and the feature of a run that it needs.

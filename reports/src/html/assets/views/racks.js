@@ -1,14 +1,14 @@
 /** A large cluster: its brokers by rack, each with the partitions that it leads, or led last. */
 
-import { CLIENTS, byName } from '../scene.js';
+import { CLIENTS, byName } from '../picture/scene.js';
 import { atMost, box, counted, eventsOf, replayed, tile } from './parts.js';
 
 /** @type {import('./parts.js').View} */
 export const RACKS = {
   label: 'Racks',
   legend: [
-    ['e2 full', '', 'a partition at its leader'],
-    ['e1', '', 'a replica is missing in its ISR'],
+    ['good full', '', 'a partition at its leader'],
+    ['unsure', '', 'a replica is missing in its ISR'],
     ['bad', '…', 'waits for a member of its ISR that is away'],
     ['bad full', '!', 'no working leader'],
   ],
@@ -41,7 +41,7 @@ export const RACKS = {
       const away = brokers.filter(({ process }) => process !== 'up').map(({ name }) => name);
       /** @type {(event: number) => boolean} */
       const waits = (event) => run.list(event, 'isr').some((id) => away.includes(run.actors[run.nodeIndex.get(id) ?? -1]));
-      /** @type {(broker: import('../scene.js').Broker) => HTMLElement} */
+      /** @type {(broker: import('../picture/scene.js').Broker) => HTMLElement} */
       const broker = ({ name, process, standing }) => {
         const isCut = links.some(
           ({ from, to, isCut }) => isCut && [from, to].includes(name) && [from, to].includes(CLIENTS),
@@ -53,7 +53,7 @@ export const RACKS = {
             const title = run.partitions[index].name;
             if (trouble || run.get(event, 'leader') < 0) return tile('bad full', '!', title);
             if (waits(event)) return tile('bad', '…', title);
-            return tile(run.get(event, 'isr') < run.get(event, 'replicas') ? 'e1' : 'e2 full', '', title);
+            return tile(run.get(event, 'isr') < run.get(event, 'replicas') ? 'unsure' : 'good full', '', title);
           });
         const lost = tiles.filter((one) => one.textContent === '!').length;
         offline += lost;
@@ -63,7 +63,7 @@ export const RACKS = {
         return box(`node ${trouble && 'down'}`, box('name', title), box('tiles small', ...atMost(tiles, 80)));
       };
       const voters = controllers.filter(({ isObserver }) => !isObserver);
-      /** @type {(voter: import('../scene.js').Controller) => HTMLElement} */
+      /** @type {(voter: import('../picture/scene.js').Controller) => HTMLElement} */
       const voter = ({ name, process, role }) =>
         process === 'up' ? box('node', box('name', `${name} · ${role}`)) : box('node down', box('name', `${name} · ${process}`));
       const up = voters.filter(({ process }) => process === 'up').length;

@@ -40,6 +40,13 @@ export const TRUNCATION = {
     const lost = run.lost.filter((one) => one.partition === name);
     const final = structuredClone(mainReplica(history.at(Infinity))?.[1]);
     if (!final) return null;
+    // Only final reads of all records show that no acknowledged record is missing.
+    const isLossKnown =
+      eventsOf(run, ['poll'], partition).some(
+        (event) => run.get(event, 'is_final') === 1 && run.text(event, 'isolation') === 'read_uncommitted',
+      ) &&
+      eventsOf(run, ['Cleaned'], partition).length === 0 &&
+      final.start === 0;
     // After a power loss, a log also lacks records that it will simply copy again. Those are no difference.
     const cuts = eventsOf(run, ['Truncated', 'LogLoaded'], partition).flatMap((event) => {
       const [node, at, end] = [
@@ -82,9 +89,16 @@ export const TRUNCATION = {
           row(`${run.actors[one]} · ${state.down.has(one) ? 'down' : state.role(one)}`, log, Infinity),
         ]);
       const boundary = cut ? 'The removed records start' : `Leader epoch ${final.parts[1].epoch} starts`;
+      const count = cut ? cut.before.end - first : 0;
+      const fate =
+        lost.length || !isLossKnown
+          ? ''
+          : count > 1
+            ? ' None of them was ever acknowledged.'
+            : ' It was never acknowledged.';
       return {
         headline: cut
-          ? `${counted(cut.before.end - first, 'record')} of ${run.actors[cut.node]}: ${cut.at <= time ? '' : 'to be '}removed for good at ${clock(cut.at)}.`
+          ? `${counted(count, 'record')} of ${run.actors[cut.node]}: ${cut.at <= time ? '' : 'to be '}removed for good at ${clock(cut.at)}.${fate}`
           : 'No truncation removes a record for good.',
         body: [
           box('soft', `Each column is one offset of ${name}. ${boundary} at offset ${first}.`),

@@ -1,7 +1,7 @@
 /** The choice between the picture of the cluster and the views of single subjects. */
 
-import { clusterLegend } from '../cluster.js';
 import { element } from '../older.js';
+import { clusterLegend } from '../picture/signs.js';
 import { prefersStill } from '../player.js';
 import { explainTerms } from '../terms.js';
 import { ELECTION } from './election.js';
@@ -23,19 +23,31 @@ const VIEWS = {
 };
 export const REPLICAS = 'replicas';
 
+/** The name and the label of each view that a run offers. @param {(feature: string) => boolean} has */
+export const viewsOf = (has) =>
+  [REPLICAS, ...Object.keys(VIEWS).filter(has)].map((name) => [name, VIEWS[name]?.label ?? 'Replicas']);
+
+/** @param {string} view @param {(feature: string) => boolean} has */
+export function legendOf(view, has) {
+  const signs = VIEWS[view]?.legend
+    .filter(([, , , feature]) => !feature || has(feature))
+    .map(([look, text, meaning]) => element('span', {}, tile(look, text), ` ${meaning}`));
+  return signs ? element('p', { className: 'legend' }, ...signs) : clusterLegend(has);
+}
+
 /** The buttons, and the legend of the chosen view. */
 export class ViewChoice {
-  /** @param {() => void} onChange @param {(feature: string) => boolean} has A live cluster can still get everything. */
-  constructor(onChange, has = () => true) {
+  /** @param {() => void} onChange @param {(feature: string) => boolean} has */
+  constructor(onChange, has) {
     this.has = has;
     this.name = REPLICAS;
     this.legend = box('');
-    this.buttons = [REPLICAS, ...Object.keys(VIEWS).filter(has)].map((value) => {
+    this.buttons = viewsOf(has).map(([value, text]) => {
       const onclick = () => {
         this.choose(value);
         onChange();
       };
-      return element('button', { value, onclick }, VIEWS[value]?.label ?? 'Replicas');
+      return element('button', { value, onclick }, text);
     });
     this.root = element('span', { className: 'views', role: 'group', ariaLabel: 'View' }, ...this.buttons);
     this.choose(REPLICAS);
@@ -45,10 +57,7 @@ export class ViewChoice {
   choose(name) {
     this.name = Object.hasOwn(VIEWS, name) ? name : REPLICAS;
     for (const button of this.buttons) button.ariaPressed = `${button.value === this.name}`;
-    const signs = VIEWS[this.name]?.legend
-      .filter(([, , , feature]) => !feature || this.has(feature))
-      .map(([look, text, meaning]) => element('span', {}, tile(look, text), ` ${meaning}`));
-    this.legend.replaceChildren(signs ? element('p', { className: 'legend' }, ...signs) : clusterLegend(this.has));
+    this.legend.replaceChildren(legendOf(this.name, this.has));
     explainTerms(this.legend);
   }
 }
@@ -77,7 +86,7 @@ export class SubjectPicture {
     };
   }
 
-  /** @param {string} name @param {number} time @param {import('../scene.js').Scene} scene */
+  /** @param {string} name @param {number} time @param {import('../picture/scene.js').Scene} scene */
   draw(name, time, scene) {
     const { headline, body } = this.painter(name)?.(time, scene) ?? {
       headline: 'This view has nothing to show for this partition.',

@@ -1,0 +1,121 @@
+/** The faults as bars on the timeline. The student can move, stretch and remove them, also with the keyboard. */
+
+import { element } from '../../../reports/src/html/assets/older.js';
+import { tenths } from '../../../reports/src/html/assets/views/parts.js';
+
+/** @typedef {{ at: number, lasts: number }} Span */
+
+/** A dragged bar snaps to this time, and an arrow key changes it by the second one. */
+const [SNAP, KEY_STEP] = [100_000, 500_000];
+
+/** Places an element on a track. @param {HTMLElement} mark @param {number} from @param {number} to @param {number} end */
+export function placed(mark, from, to, end) {
+  mark.style.left = `${(100 * from) / end}%`;
+  mark.style.width = `${(100 * (Math.min(to, end) - from)) / end}%`;
+  return mark;
+}
+
+class FaultBar {
+  /**
+   * @param {import('./engine.js').Step} step @param {number} index @param {number} duration Faults end at this time.
+   * @param {number} end The end of the timeline. @param {((edit: object) => void) | null} onEdit `null` if the fault is fixed.
+   */
+  constructor(step, index, duration, end, onEdit) {
+    this.step = step;
+    this.index = index;
+    this.duration = duration;
+    this.end = end;
+    this.onEdit = onEdit;
+    const at = step.at ?? 0;
+    this.original = { at, lasts: step.has_length ? (step.lasts ?? duration - at) : 0 };
+    this.span = this.original;
+
+    this.text = element('span');
+    this.grip = element('i', { className: 'grip', hidden: !onEdit || !step.has_length });
+    this.bar = element('div', { className: 'fault', id: `fault-${index}`, ariaLabel: step.text }, this.text, this.grip);
+    this.track = element('div', { className: 'track' }, this.bar);
+    const remove = element(
+      'button',
+      { className: 'quiet', ariaLabel: `Remove: ${step.text}`, onclick: () => onEdit?.({ remove: index }) },
+      'Remove',
+    );
+    this.root = element(
+      'div',
+      { className: 'lane faults' },
+      onEdit ? remove : element('span', {}, 'Fault'),
+      this.track,
+    );
+    this.#show(this.span);
+    if (!onEdit) return;
+
+    const title =
+      'Drag to move, or drag the end to stretch. With the keyboard, use the arrows, Shift and the arrows, and Delete.';
+    Object.assign(this.bar, {
+      tabIndex: 0,
+      role: 'slider',
+      title,
+      ariaValueMin: '0',
+      ariaValueMax: `${duration / 1e6}`,
+    });
+    this.bar.onpointerdown = (event) => this.#drag(event);
+    this.bar.onkeydown = (event) => this.#press(event);
+  }
+
+  /** @param {Span} span */
+  #show(span) {
+    const { at, lasts } = (this.span = span);
+    const when = this.step.at === null ? 'never' : lasts ? `${tenths(at)} to ${tenths(at + lasts)}` : tenths(at);
+    this.text.replaceChildren(this.step.text, element('small', {}, ` ${when}`));
+    Object.assign(this.bar, { ariaValueNow: `${at / 1e6}`, ariaValueText: when });
+    placed(this.bar, at, Math.min(at + lasts, this.duration), this.end).classList.toggle('late', at > this.end * 0.55);
+  }
+
+  /** @param {Span} from @param {number} by @param {boolean} isStretch @returns {Span} */
+  #shifted({ at, lasts }, by, isStretch) {
+    const snap = (/** @type {number} */ time) => Math.round(time / SNAP) * SNAP;
+    if (isStretch) return { at, lasts: Math.max(SNAP, Math.min(this.duration - at, snap(lasts + by))) };
+    return { at: Math.max(0, Math.min(this.duration - SNAP, snap(at + by))), lasts };
+  }
+
+  #commit() {
+    const { at, lasts } = this.span;
+    if (at === this.original.at && lasts === this.original.lasts) return;
+    const length = lasts === this.original.lasts && this.step.lasts === null ? null : Math.round(lasts / 1000);
+    this.onEdit?.({ move: { step: this.index, at_ms: Math.round(at / 1000), lasts_ms: length } });
+  }
+
+  /** @param {PointerEvent} down */
+  #drag(down) {
+    const [{ bar, span }, isStretch] = [this, down.target === this.grip];
+    bar.setPointerCapture(down.pointerId);
+    bar.onpointermove = ({ clientX }) => {
+      const pixels = clientX - down.clientX;
+      // A click must not move the bar.
+      if (Math.abs(pixels) > 3 || this.span !== span)
+        this.#show(this.#shifted(span, (pixels / this.track.clientWidth) * this.end, isStretch));
+    };
+    bar.onlostpointercapture = () => {
+      bar.onpointermove = null;
+      this.#commit();
+    };
+  }
+
+  /** @param {KeyboardEvent} event */
+  #press(event) {
+    const direction = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
+    if (event.key === 'Delete' || event.key === 'Backspace') this.onEdit?.({ remove: this.index });
+    if (!direction || (event.shiftKey && !this.step.has_length)) return;
+    event.preventDefault();
+    this.#show(this.#shifted(this.span, direction * KEY_STEP, event.shiftKey));
+    this.#commit();
+  }
+}
+
+/** One lane for each fault. @param {import('./engine.js').Answer} answer @param {number} end @param {(edit: object) => void} onEdit */
+export function faultLanes({ steps, duration, allowed }, end, onEdit) {
+  if (!steps.length) {
+    const invitation = element('div', { className: 'track soft' }, 'None yet');
+    return [element('div', { className: 'lane faults' }, element('span', {}, 'Faults'), invitation)];
+  }
+  return steps.map((step, index) => new FaultBar(step, index, duration, end, allowed?.most === 0 ? null : onEdit).root);
+}
