@@ -32,9 +32,7 @@ function aboutWrites({ clients, brokers, links }, leader) {
     return [`${leader.name} has refused the producer's writes.`, why];
   }
 
-  const misled = clients.find(
-    ({ uses, waiting }) => waiting !== undefined && uses.length > 0 && !uses.includes(leader.name),
-  );
+  const misled = clients.find(({ uses, waiting }) => waiting && uses.length > 0 && !uses.includes(leader.name));
   if (misled) {
     const why = 'A client looks for a new leader only after an error or a timeout.';
     return [`${leader.name} leads, but the producer still uses ${misled.uses[0]}.`, why];
@@ -68,6 +66,11 @@ function aboutOthers({ brokers, controllers, clients }, leader) {
 
   const behind = brokers.filter(({ replica }) => replica?.role === 'not in sync' || replica?.role === 'eligible');
   if (!behind.length) return undefined;
+  const shortened = behind.find(({ replica }) => replica?.log.removed);
+  if (shortened) {
+    const why = 'A follower drops the records that its leader lacks. A power loss can also shorten a log.';
+    return [`${shortened.name} has lost the end of its log.`, why];
+  }
   return [
     `${leader.name} leads, and ${theyAre(behind)} not in sync.`,
     'A follower counts as in sync again when it has caught up with the leader.',
@@ -85,12 +88,6 @@ export function narrate(scene, invitation) {
     const why = `It still acts as the leader${isUsed ? ', and the producer still writes to it' : ''}.`;
     return [`${replaced.name} has been replaced, but does not know it.`, why];
   }
-
-  const removing = brokers.find(
-    ({ replica, process }) => replica?.log.removed && process === 'up' && replica.role !== 'leader',
-  );
-  if (removing)
-    return [`${removing.name} has removed the end of its log.`, "A follower's log must match the leader's log."];
 
   if (!leader) return [`${partition} has no leader.`, 'Nobody can write or read until a replica may take over.'];
   if (leader.process !== 'up') return aboutFailedLeader(scene, leader);

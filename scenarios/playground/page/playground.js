@@ -108,7 +108,7 @@ class Playground {
     this.#connectHeader();
     this.#connectEditor();
     new ResizeObserver(() => requestAnimationFrame(() => this.#draw())).observe(part('stage'));
-    window.onhashchange = () => this.openLink();
+    window.onhashchange = ({ newURL }) => this.openLink(new URL(newURL).hash);
     document.body.onclick = (event) => this.#follow(event);
     document.onkeydown = (event) => this.#press(event);
   }
@@ -180,8 +180,8 @@ class Playground {
     return { time: this.playback.time, partition: this.screen.partition.value, view: this.screen.view };
   }
 
-  openLink() {
-    const { hash } = location;
+  /** @param {string} hash */
+  openLink(hash) {
     const viewpoint = viewpointOf(hash);
     if (hash === '#tour') part('start-tour').click();
     else
@@ -317,7 +317,7 @@ class Playground {
     if (this.tour || !scenes || !this.answer) return this.tour?.advance(time, seconds) ?? time;
     const next = time + seconds * 1e6 * (scenes.flights.isBusy(time) && !prefersStill() ? SLOW_RATE : USUAL_RATE);
     // Until the student has added a fault, the cluster keeps moving.
-    if (next >= this.playback.end && !this.answer.steps.length) return beginningOf(this.answer);
+    if (next >= this.playback.end && !scenes.run.faults.length) return beginningOf(this.answer);
 
     const [sentence] = this.#sentences(scenes.at(next));
     this.reading.seconds += seconds;
@@ -370,4 +370,4 @@ class Playground {
 
 const playground = new Playground();
 Object.assign(window, { playground });
-playground.openLink();
+playground.openLink(location.hash);

@@ -1,7 +1,7 @@
 /** The boxes in the picture of the cluster: clients, brokers with their logs, controllers and the object store. */
 
 import { logBox } from './logs.js';
-import { CLIENTS, isCutOff, isReplaced } from './scene.js';
+import { isReplaced } from './scene.js';
 import { ring, shape, textWidth, words } from './shapes.js';
 
 /**
@@ -106,10 +106,15 @@ export function roleOf(broker, isShort = false) {
 /** What is wrong with a broker. @param {Broker} broker @param {Scene} scene @param {boolean} isShort */
 function troubleOf({ name, process, standing }, { brokers, controllers, links }, isShort) {
   const nodes = [...new Set([...brokers, ...controllers].map((node) => node.name))].filter((other) => other !== name);
-  const cutFrom = (/** @type {string} */ node) =>
-    [...nodes, name, CLIENTS].filter((other) => isCutOff(links, node, other));
+  /** @type {Map<string, Set<string>>} */
+  const peers = new Map();
+  for (const { from, to } of links.filter(({ isCut }) => isCut)) {
+    peers.set(from, (peers.get(from) ?? new Set()).add(to));
+    peers.set(to, (peers.get(to) ?? new Set()).add(from));
+  }
   // A cut is named at the side that has lost more links.
-  const cut = cutFrom(name).filter((other) => cutFrom(other).length <= cutFrom(name).length);
+  const own = [...(peers.get(name) ?? [])];
+  const cut = own.filter((other) => (peers.get(other)?.size ?? 0) <= own.length);
   const from =
     cut.length > nodes.length
       ? 'everyone'

@@ -130,6 +130,7 @@ export class Scenes {
 
     this.partition = run.partitionNamed(partition) ?? run.partitions[0];
     const { index, name } = this.partition;
+    this.others = [...this.leaders.lists.keys()].filter((other) => other !== name).sort(byName);
     this.history = new History(run, index);
     this.activity = new ClientActivity(run, this.partition);
     this.flights = new Flights(run, index, this.activity);
@@ -216,7 +217,7 @@ export class Scenes {
 
     const controllers = this.#controllers(time, host, links);
     const active = activeController(controllers);
-    const others = [...this.leaders.lists.keys()].filter((name) => name !== this.partition.name).sort(byName);
+    const { others } = this;
     const leaders = others.map((name) => this.leaders.at(name, time));
     const brokers = this.brokers.map((name) => {
       const [own, standing] = [host(name), this.standing.at(name, time) ?? ''];
