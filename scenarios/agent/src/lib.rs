@@ -14,7 +14,8 @@
 //!
 //! With `--mutant`, the agent puts a switch at each conditional jump of Kafka's core classes, and at each call whose
 //! result is unused. A node reads which switch is set after its warm-up, so all mutants share one JVM snapshot. The
-//! other switches report the sides that a run takes. A thread that passes too many switches without waiting ends the run.
+//! other switches report the sides that a run takes. A thread that passes too many switches without waiting ends the
+//! run.
 //!
 //! # Probes
 //!

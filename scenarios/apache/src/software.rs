@@ -90,6 +90,7 @@ impl ApacheNodes {
             has_known_answers: super::release(&kafka.version) >= Some((4, 0)),
             // See the finding `replaced-reassignment-never-ends`.
             can_replace_reassignment: false,
+            extends_like_partition_0: false,
             pre_votes_in_own_epoch: true,
             has_planted_bugs: false,
             has_known_bugs: true,

@@ -26,6 +26,9 @@ impl Scenario {
     #[doc(hidden)]
     pub fn add_crashes_at_change(&mut self, visits: &[u32]) -> Vec<String> {
         for nth in visits {
+            // The crash can take a node away from the scenario's own steps. A run without the crash still requires
+            // them.
+            self.steps.iter_mut().for_each(|step| step.required = false);
             let trigger = Trigger::On(Event::nth(EventKind::ChangedLine, *nth));
             self.add_crash(Step { trigger, action: Action::Crash(event_node()), required: false });
         }

@@ -29,8 +29,8 @@ pub struct Event {
     #[serde(skip_serializing_if = "Api::is_any")]
     #[schemars(default = "Api::any")]
     pub api: Api,
-    /// With a disk event: matches only paths that contain this text. With `changed-line`: the same for the source file and
-    /// its line, such as `Partition.scala:912`.
+    /// With a disk event: matches only paths that contain this text. With `changed-line`: the same for the source file
+    /// and its line, such as `Partition.scala:912`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
     /// With `message`: matches only messages from this service or host.

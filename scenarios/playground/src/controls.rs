@@ -73,7 +73,7 @@ pub(crate) const CONTROLS: &[Control] = &[
     },
     Control {
         name: "acks",
-        help: "Who must have a record before it is acknowledged: nobody, the leader, or all in-sync replicas.",
+        help: "Which replicas must have a record before it is acknowledged: none, the leader, or all in sync.",
         choices: &["0", "1", "all"],
         read: acks,
         write: set_acks,

@@ -135,7 +135,7 @@ fn a_recovery_point_may_lie_inside_an_unsynced_batch_but_not_behind_it() {
     let fires = |recovery_point| {
         let mut state = calm::state();
         (state.log_ends, state.recovery_point) = ([Offset(4); 2], Offset(recovery_point));
-        let more = vec![Says(2, 0, batch.clone().into()), Event::Has(state, Some(Offset(1)))];
+        let more = vec![Says(2, 0, batch.into()), Event::Has(state, Some(Offset(1)))];
         fired(&calm::judge(&[calm::story(), more].concat())).contains(&"node-state")
     };
     assert_eq!([2, 3, 4].map(fires), [false, false, true]);

@@ -34,7 +34,9 @@ async fn handle(files: Vec<(&'static str, Bytes)>, Call { method, path, body }: 
     if method == Method::POST && path == "run" {
         return Ok(Answer::File("application/json", output_of("playground-run", &body).await?));
     }
-    if let Some(name) = path.strip_prefix("lessons/").filter(|_| method == Method::GET) {
+    if let Some(name) = path.strip_prefix("lessons/")
+        && method == Method::GET
+    {
         let page = output_of("playground-lesson", name).await?;
         if page.is_empty() {
             return Err((StatusCode::NOT_FOUND, "there is no such lesson".to_owned()));

@@ -43,7 +43,8 @@ pub struct Fetching {
     pub auto_offset_reset: AutoOffsetReset,
 }
 
-/// The part of [`Fetching`] that shapes the Fetch requests. The consumers of transactional workloads take only this part.
+/// The part of [`Fetching`] that shapes the Fetch requests. The consumers of transactional workloads take only this
+/// part.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

@@ -48,6 +48,7 @@ impl OwnBroker {
             has_known_timers: true,
             has_known_answers: true,
             can_replace_reassignment: true,
+            extends_like_partition_0: true,
             pre_votes_in_own_epoch: false,
             has_planted_bugs: true,
             has_known_bugs: false,

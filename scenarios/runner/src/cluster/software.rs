@@ -95,6 +95,9 @@ pub struct Behavior {
     pub has_known_answers: bool,
     /// A reassignment that replaces a running one ends.
     pub can_replace_reassignment: bool,
+    /// New partitions get the replication factor of partition 0. Apache Kafka takes it from whichever partition its
+    /// hash table returns first.
+    pub extends_like_partition_0: bool,
     /// A pre-vote names the candidate's present epoch, and not the next one.
     pub pre_votes_in_own_epoch: bool,
     /// The planted bugs are in its code.

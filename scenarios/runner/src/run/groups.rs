@@ -260,8 +260,8 @@ impl Group<'_> {
             }
             world.sleep(POLL).await;
         };
-        let (mut awaited, producers) =
-            (self.awaited(), members.awaited_producers(self.id.as_str(), self.setup.scene.now()));
+        let mut awaited = self.awaited();
+        let producers = members.awaited_producers(self.id.as_str(), self.setup.scene.now());
         if found.as_ref().is_ok_and(|found| found + producers.len() == expected) {
             awaited.producers = producers;
         }

@@ -25,7 +25,7 @@ pub(super) fn listener(
     client_id: String,
     host: Option<String>,
 ) -> impl Fn(NodeId, &Request, bool) -> Option<ResponseListener> + Send + Sync {
-    let routes = host.clone().filter(|_| scene.shared.sample().is_some()).map(super::routes::Routes::new);
+    let routes = scene.shared.sample().and(host.clone()).map(super::routes::Routes::new);
     let client = Arc::new((scene, client_id, Replies::default(), host, routes));
     // The positions in the fetch session with each broker.
     let sessions: Mutex<LeanMap<NodeId, LeanMap<_, _>>> = Mutex::default();

@@ -1,6 +1,5 @@
 //! The faults of a system. They fire at the messages that its services sent to each other in a run without faults.
 
-use super::aim::Episode;
 use super::lengths::{BEYOND_SESSION, DOWN};
 use crate::steps::{self, command_down, command_pause, node_fault};
 use crate::swarm::Dice;
@@ -30,14 +29,14 @@ fn at((from, to, _): Way<'_>, nth: u64, action: &Action) -> Step {
 }
 
 /// One shot in each part of the conversation, because the last ones can be polls that find nothing.
-fn spread(dice: &mut Dice, way: Way<'_>, shots: u64, action: &Action) -> Episode {
+fn spread(dice: &mut Dice, way: Way<'_>, shots: u64, action: &Action) -> Vec<Step> {
     let (count, shots) = (way.2.min(100_000), shots.min(way.2));
     (0..shots).map(|shot| at(way, dice.between(1 + count * shot / shots, count * (shot + 1) / shots), action)).collect()
 }
 
 impl System {
     /// First the episodes for each pair of services, and then those for each host.
-    pub(super) fn episodes(&self, dice: &mut Dice, may_restart: bool) -> Vec<Episode> {
+    pub(super) fn episodes(&self, dice: &mut Dice, may_restart: bool) -> Vec<Vec<Step>> {
         let mut episodes = Vec::new();
         let may_end = |name: &String| may_restart && self.supervised.contains(name);
         for ((client, server), [requests, answers]) in &self.conversations {

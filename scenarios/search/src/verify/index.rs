@@ -1,4 +1,5 @@
-//! Which branches of Apache Kafka each scenario of the set reaches. It only orders runs, so a stale index cannot change what one finds.
+//! Which branches of Apache Kafka each scenario of the set reaches. It only orders runs, so a stale index cannot change
+//! what one finds.
 
 use crate::explore::Record;
 use broker_types::lean::LeanSort;
@@ -6,6 +7,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::PathBuf;
+
+/// The scenarios of the set, in the order for a build without a patch.
+pub(super) fn names() -> impl Iterator<Item = &'static str> {
+    include_str!("../../../kept/kafka.txt").lines()
+}
 
 const SHIPPED_VERSION: &str = "4.3.1";
 const SHIPPED: &str = include_str!("../../../kept/index-4.3.1.json");
@@ -75,7 +81,7 @@ impl Index {
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        super::kafka::names().all(|name| self.position(name).is_some())
+        names().all(|name| self.position(name).is_some())
     }
 
     fn position(&self, name: &str) -> Option<usize> {

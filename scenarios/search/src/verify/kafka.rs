@@ -1,20 +1,14 @@
 //! The runs of a verification on Apache Kafka. The scenarios that reach a patch come first, and get the most runs.
 
-use super::Index;
+use super::index::{Index, names};
 use crate::explore::Named;
 use scenarios_file::Software;
 
-/// The set, in the order for a build without a patch.
-const SET: &str = include_str!("../../../kept/kafka.txt");
 /// This many scenarios that reach a patch get four runs each, one of them with crashes at the changed lines.
 pub(super) const DIRECTED: usize = 6;
 /// The `changed-line` events at which those runs crash a node. A rare line has only early events, and a hot line has a
 /// few in each second.
 pub(crate) const CRASHES: [[u32; 2]; DIRECTED] = [[1, 12], [2, 24], [3, 18], [1, 6], [4, 32], [2, 9]];
-
-pub(super) fn names() -> impl Iterator<Item = &'static str> {
-    SET.lines()
-}
 
 /// The scenarios of the set that this Kafka can run.
 pub fn kafka_scenarios(software: &Software) -> Vec<Named> {

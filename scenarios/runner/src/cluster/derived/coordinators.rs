@@ -49,8 +49,8 @@ pub(super) fn kind_of((_, folder): &Key) -> Option<CoordinatorKind> {
     [CoordinatorKind::Group, CoordinatorKind::Transaction].into_iter().find(|kind| kind.topic() == topic)
 }
 
-/// A group that changes its protocol is deleted and written again in one batch, and keeps its epoch. Only an empty group
-/// is replaced by a new one, which begins in epoch 0.
+/// A group that changes its protocol is deleted and written again in one batch, and keeps its epoch. Only an empty
+/// group is replaced by a new one, which begins in epoch 0.
 fn is_converted(group: &GroupId, batch: &[CoordinatorFact]) -> bool {
     batch.iter().any(|fact| match fact {
         CoordinatorFact::Group(next) if next.group == *group => {
@@ -87,7 +87,9 @@ impl Deriver {
         };
 
         match self.replicas.get(key)?.role {
-            Role::Leader(epoch) if self.coordinators.serving.get(key).is_some_and(|own| own.epoch == epoch) => {}
+            Role::Leader(epoch) if self.coordinators.serving.get(key).is_some_and(|own| own.epoch == epoch) => {
+                self.apply_reloaded_writes(key);
+            }
             Role::Leader(epoch) => self.serve(key, kind, epoch),
             Role::Follower(_) => self.report(key.0, CoordinatorLoaded { kind, partition, leader_epoch }),
             Role::None => {}
@@ -157,7 +159,20 @@ impl Deriver {
             Some(before) => own.log.transactions.insert(id.clone(), before),
             None => own.log.transactions.remove(id),
         };
+        self.report_transactions(key)
+    }
 
+    /// A transaction coordinator that stays the leader loads its log again in the new epoch. That load applies the
+    /// records that the coordinator has written since the election, although their requests fail.
+    fn apply_reloaded_writes(&mut self, key: &Key) -> Option<()> {
+        let own = self.coordinators.serving.get_mut(key).filter(|own| !own.unapplied.is_empty())?;
+        own.unapplied.clear();
+        self.report_transactions(key)
+    }
+
+    /// Reports the state from which a transaction coordinator goes on.
+    fn report_transactions(&self, key: &Key) -> Option<()> {
+        let own = self.coordinators.serving.get(key)?;
         let in_effect = own
             .log
             .transactions
@@ -251,7 +266,8 @@ mod tests {
     fn only_the_new_successor_of_an_empty_group_may_begin_with_a_lower_epoch() {
         let group = GroupId::from("billing");
         let fact = |state, epoch| {
-            let (group, coordinator_epoch) = (group.clone(), LeaderEpoch(0));
+            let group = group.clone();
+            let coordinator_epoch = LeaderEpoch(0);
             CoordinatorFact::Group(GroupChanged { group, coordinator_epoch, is_classic: true, epoch, state })
         };
         let is_followed_by = |state, epoch| is_converted(&group, &[fact(GroupState::Dead, 7), fact(state, epoch)]);

@@ -139,7 +139,8 @@ impl Deriver {
                 self.shared.probed(node, |own| own.committed_epoch = Some(epoch));
             }
             ["activates", epoch] => {
-                let (now, epoch) = (moment(self.world.now()), LeaderEpoch(epoch.parse().ok()?));
+                let now = moment(self.world.now());
+                let epoch = LeaderEpoch(epoch.parse().ok()?);
                 let committed = self.shared.probed(node, |own| own.committed_epoch);
                 self.shared.judge(|judge| judge.controller_activated(now, node, epoch, committed));
             }

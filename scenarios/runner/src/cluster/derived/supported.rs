@@ -25,7 +25,8 @@ pub fn unseen_event(trigger: &Trigger) -> Option<EventKind> {
 /// Why a step is refused, if it is.
 fn refusal(action: &Action) -> Option<&'static str> {
     // Every broker must rebuild a damaged producer snapshot from its log.
-    if matches!(action, Action::DamageFile(damage) if damage.file.as_ref().is_some_and(|file| file.ends_with(".snapshot")))
+    if let Action::DamageFile(damage) = action
+        && damage.file.as_ref().is_some_and(|file| file.ends_with(".snapshot"))
     {
         return None;
     }

@@ -111,9 +111,8 @@ async fn create(round: &mut Round<'_>, model: &mut Model) -> Option<()> {
 }
 
 async fn extend(round: &mut Round<'_>, model: &mut Model) -> Option<()> {
-    // Apache Kafka takes the replication factor from whichever partition its hash table returns first.
     let is_uneven = model.iter().any(|replicas| replicas.len() != model[0].len());
-    if is_uneven && round.caller.scenario.cluster.software.apache.is_some() {
+    if is_uneven && !round.caller.scene.shared.behavior().extends_like_partition_0 {
         return Some(());
     }
     let (added, is_trial) = (round.caller.below(3), round.caller.below(5) == 0);
