@@ -16,8 +16,9 @@ const TOOLS: [&str; 5] =
 /// The stack is that of a world's thread, and the memory is 2 GiB.
 const FLAGS: &str = "--cfg madsim --cfg getrandom_backend=\"unsupported\" -Ctarget-feature=+simd128 \
     -Clink-arg=-zstack-size=16777216 -Clink-arg=--max-memory=2147483648";
-/// What a student has to download.
-const MAX_BYTES: u64 = 5_000_000;
+/// What a student has to download, and the most that it may be.
+const DOWNLOAD: [&str; 5] = ["index.html", "playground.css", "playground.js", "worker.js", "cluster.bin"];
+const MAX_BYTES: u64 = 5_500_000;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct PlaygroundArgs {
@@ -46,8 +47,9 @@ pub(crate) fn playground(root: &Path, args: &PlaygroundArgs) -> Result<()> {
     gzip.stdout(fs::File::create(out.join("cluster.bin"))?);
     succeed(gzip)?;
 
-    let bytes = fs::metadata(out.join("cluster.bin"))?.len();
-    println!("{} · the cluster has {bytes} bytes", out.join("index.html").display());
+    let sizes = DOWNLOAD.iter().map(|name| Ok(fs::metadata(out.join(name))?.len()));
+    let bytes = sizes.sum::<Result<u64>>()?;
+    println!("{} · the download has {bytes} bytes", out.join("index.html").display());
     ensure!(bytes <= MAX_BYTES, "that is more than its budget of {MAX_BYTES} bytes");
     Ok(())
 }

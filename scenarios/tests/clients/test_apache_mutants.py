@@ -14,8 +14,8 @@ def mutants(folder, *words):
     return report
 
 
-def run(folder, scenario, *flags):
-    return trial(folder, "run", scenario, "--seed", 1, "--kafka", NEWEST, "--no-files", *flags)[:2]
+def run(folder, scenario, *flags, seed=1):
+    return trial(folder, "run", scenario, "--seed", seed, "--kafka", NEWEST, "--no-files", *flags)[:2]
 
 
 @pytest.mark.long
@@ -60,5 +60,7 @@ def test_a_quick_storm_checks_progress_and_finds_an_early_answer_of_a_new_leader
     [progress] = [check for check in report["checks"] if check["id"] == "client-progress"]
     assert code == 0 and progress["opportunities"] > 0
 
-    report = mutants(tmp_path, "dense-quick-storm", "--mutant", LATE_OFFSET)
-    assert report["mutants"][0]["witness"]["check"] == "log-answers"
+    # About one seed in six asks a new leader at the right moment.
+    runs = (run(tmp_path, "dense-quick-storm", "--mutant", LATE_OFFSET, seed=seed) for seed in range(1, 61))
+    report = next(report for code, report in runs if code == 10)
+    assert report["violations"][0]["check"] == "log-answers"

@@ -10,7 +10,7 @@ use crate::evidence::context::Context;
 use crate::evidence::history::SimTime;
 use crate::findings::Findings;
 use crate::registry::{REBALANCE_TIMEOUT, SESSION_TIMEOUT};
-use broker_types::lean::LeanMap;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{GroupChanged, MemberChanged};
 use broker_types::{GroupId, MemberId};
 use std::time::Duration;
@@ -100,6 +100,8 @@ pub(super) struct Group {
     /// `None` in a KIP-848 group.
     pub(super) generation: Option<i32>,
     members: LeanMap<MemberId, Member>,
+    /// The members that the coordinator has loaded from its log.
+    pub(super) loaded: LeanSet<MemberId>,
 }
 
 impl Group {
@@ -122,6 +124,7 @@ impl Group {
 
     pub(super) fn member_gone(&mut self, member: &MemberId) {
         self.members.remove(member);
+        self.loaded.remove(member);
     }
 
     /// All members were still in the group at `at`.
@@ -133,15 +136,22 @@ impl Group {
         requests: &Requests,
         at: SimTime,
     ) {
+        let is_consumer_group = self.generation.is_none();
         self.members.retain(|id, Member { state, added, changed }| {
             let (sent, group) = (requests.of(id), &state.group);
             let session = if state.is_classic { sent.session } else { Some(watch.timers.consumer_session) };
-            let is_silent = session.is_some_and(|timeout| {
-                let wait = Wait { from: sent.contact.max(*added), to: at, timeout };
-                watch.check(ctx, out, SESSION_TIMEOUT, wait, || {
-                    format!("group {group} kept member {id}, which sent nothing", group = cite::group(&group))
-                })
-            });
+            // After a load, Kafka gives a classic member of a consumer group one session of the group's length.
+            let first_session = watch.limit(watch.timers.consumer_session);
+            let age = Duration::from_nanos(at.0.saturating_sub(added.0.max(watch.since.0)));
+            let is_in_first_session =
+                state.is_classic && is_consumer_group && self.loaded.contains(id) && age <= first_session;
+            let is_silent = !is_in_first_session
+                && session.is_some_and(|timeout| {
+                    let wait = Wait { from: sent.contact.max(*added), to: at, timeout };
+                    watch.check(ctx, out, SESSION_TIMEOUT, wait, || {
+                        format!("group {group} kept member {id}, which sent nothing", group = cite::group(&group))
+                    })
+                });
             let is_slow = sent.rebalance.filter(|_| !state.revoking.is_empty()).is_some_and(|timeout| {
                 let wait = Wait { from: sent.joined.max(*changed), to: at, timeout };
                 watch.check(ctx, out, REBALANCE_TIMEOUT, wait, || {

@@ -18,6 +18,7 @@ use crate::steps::recovery::{Known, Recovery};
 use crate::steps::replication::partitions::Partitions;
 use crate::steps::replication::replica_set::ReplicaSet;
 use broker_types::lean::LeanMap;
+use broker_types::observation::CoordinatorFact;
 use broker_types::{CoordinatorKind, GroupId, LeaderEpoch, NodeId, Observation, TransactionalId};
 use groups::{Group, Requests};
 use std::time::Duration;
@@ -159,6 +160,7 @@ impl Timeouts {
                 return;
             }
             Observation::CoordinatorUnloaded(fact) => (fact.kind, fact.partition),
+            Observation::CoordinatorRestored(fact) => (fact.kind, fact.partition),
             Observation::IsrCommitted(fact) => match ctx.coordinator_of(fact.partition.topic) {
                 Some(kind) => (kind, fact.partition.partition),
                 None => return,
@@ -178,6 +180,13 @@ impl Timeouts {
             Observation::IsrCommitted(fact) => {
                 coordinator.may_lack_records |=
                     fact.isr.len() < ctx.strictest_rules(fact.partition, node).min_isr as usize;
+            }
+            Observation::CoordinatorRestored(restored) => {
+                for fact in &restored.facts {
+                    if let CoordinatorFact::Member(fact) = fact {
+                        groups.entry(fact.group.clone()).or_default().loaded.insert(fact.member.clone());
+                    }
+                }
             }
             Observation::GroupChanged(fact) => groups.entry(fact.group.clone()).or_default().changed(at, fact),
             Observation::MemberChanged(fact) => groups.entry(fact.group.clone()).or_default().member_changed(at, fact),

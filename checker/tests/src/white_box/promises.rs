@@ -231,6 +231,21 @@ fn a_classic_generation_ends_with_the_session_of_a_member() {
 }
 
 #[test]
+fn a_loaded_classic_member_of_a_consumer_group_gets_one_session_of_the_group() {
+    let mut classic = member("a", 1, [&[0], &[], &[0]]);
+    let Says(.., Observation::MemberChanged(fact)) = &mut classic else { unreachable!() };
+    fact.is_classic = true;
+    let load = Says(2, 0, restored(CoordinatorKind::Group, 5, 0, &[fact_in(5, classic.clone())]));
+    let is_late = |load: &[Event], seconds| {
+        let state = [joins("a"), classic.clone(), group("billing", 1, GroupState::Stable), Waits(seconds)];
+        failed(&elected(CoordinatorKind::Group, 2, 5), &[load, &state].concat()).contains("session-timeout")
+    };
+
+    let loaded = std::slice::from_ref(&load);
+    assert_eq!([is_late(loaded, 58), is_late(loaded, 62), is_late(&[], 22)], [false, true, true]);
+}
+
+#[test]
 fn a_silent_classic_group_becomes_empty_unless_its_record_may_be_refused() {
     let isr = |isr| of(OFFSETS, Says(2, 0, isr_committed(5, isr)));
     assert_eq!(failed(&classic_group(), &[Waits(39)]), "");
