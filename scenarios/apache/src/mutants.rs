@@ -91,7 +91,7 @@ impl Apache {
         Ok(parse(&lines_of(&Java::find()?, code, &["kafkatrial.agent.Switch", &self.class_path], "switches")?))
     }
 
-    /// The same installation and the same image, with another mutant.
+    /// Returns this Kafka with another mutant. Both share one installation and one warm image.
     pub fn with_mutant(&self, mutant: &Mutant) -> Self {
         let mut kafka = Installation { removed_side: Some(mutant.side), ..Installation::clone(self) };
         kafka.tuning.mutant = Some(mutant.name.clone());

@@ -56,9 +56,9 @@ pub struct Agent {
     pub changed_methods: Option<Vec<String>>,
     /// Their changed lines and branches, each with the agent's name for it.
     pub changed_places: Vec<(String, Place)>,
-    /// The same for both sides of each condition that only the older code has.
+    /// The places of both sides of each condition that only the older code has.
     pub removed_places: Vec<(String, Place)>,
-    /// Its core classes get the switches of mutants.
+    /// Whether the agent adds the switches of mutants to Kafka's core classes.
     pub has_switches: bool,
     /// The hashes of the branches of the older code in those methods, each with a weight.
     pub near_changes: Vec<(u32, u32)>,

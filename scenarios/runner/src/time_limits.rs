@@ -161,7 +161,7 @@ pub(crate) fn recovery_timers(scenario: &Scenario) -> RecoveryTimers {
     }
 }
 
-/// One request, with the syncs that it can need.
+/// The time that one request can take, including the syncs that the request needs.
 fn round(scenario: &Scenario) -> Duration {
     /// A flush after a roll: the epochs and their folder, two segments with their indexes, and the list of checksums.
     const SYNCS: u32 = 8;

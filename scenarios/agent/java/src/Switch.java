@@ -44,7 +44,7 @@ public final class Switch {
 
     final MethodNode method;
     final AbstractInsnNode instruction;
-    /** The same in each process, and below 2^31. */
+    /** The id of a switch is equal in all processes, and below 2^31. */
     final int id;
     private final int line;
 

@@ -44,7 +44,7 @@ struct Consumer {
     turn: u64,
     session: Option<SessionId>,
     has_finished: bool,
-    /// Its transactional id while it waits for a producer, and the time from which that wait keeps it out of the group.
+    /// The transactional id for which the member awaits a producer, and since when that keeps it out of the group.
     awaited_producer: Option<(String, SimTime)>,
 }
 

@@ -24,7 +24,7 @@ pub trait Source: Send + Sync {
     /// Adds what the source learns from further runs, for which it calls `run`.
     ///
     /// # Errors
-    /// Those of `run`.
+    /// Returns the errors of the function `run`.
     fn follow_up(
         &self,
         _record: &mut Record,

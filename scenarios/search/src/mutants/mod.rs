@@ -34,7 +34,7 @@ pub struct Control {
     /// Why it has not passed. Such a scenario cannot show that a mutant is harmful.
     problem: Option<String>,
     reproduce: String,
-    /// Its cost, which is the same on each machine.
+    /// The cost of the run, in events, which is equal on all machines.
     events: u64,
     sides: BTreeSet<u32>,
 }

@@ -40,7 +40,7 @@ impl RemovedConditions {
         is_watched.then(|| RemovedConditions { baseline: baseline.clone(), places, numbers, taken: Mutex::default() })
     }
 
-    /// The same run on the baseline, unless all sides have been taken already.
+    /// Returns this run for the baseline, or `None` if all removed conditions have already gone both ways.
     pub(super) fn run_for(&self, spec: &RunSpec) -> Option<RunSpec> {
         let is_open = self.taken.lock().unwrap_or_else(PoisonError::into_inner).len() < self.places.len();
         let mut twin = spec.clone();

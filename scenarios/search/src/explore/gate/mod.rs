@@ -81,7 +81,7 @@ impl Gate {
     /// Decides the kinds of a failed run. Without a baseline, a run gets decisions only if it has an accepted kind.
     ///
     /// # Errors
-    /// Those of `run`.
+    /// Returns the errors of the function `run`.
     pub(crate) fn decide(&self, spec: &RunSpec, record: &mut Record, run: Run<'_>) -> io::Result<()> {
         let first = Outcome::of(record, record.drawn);
         let is_accepted = |kind: &String| self.accepted.has(&record.scenario, kind);
