@@ -140,6 +140,7 @@ fn without_point(fault: &FaultLine, timeline: &Timeline) -> String {
         "wipe" => verb("loses its disk", "lose their disks"),
         "shutdown" => verb("shuts down", "shut down"),
         "restart" | "restart-command" | "restart-consumer" | "restart-producer" => verb("restarts", "restart"),
+        "replace-command" => verb("gets a new container", "get new containers"),
         "upgrade" | "rolling-upgrade" | "rollback" | "rolling-rollback" => format!("an operator restarts {target}"),
         "upgrade-features" => format!("an operator raises {target}"),
         "rolling-restart" => verb("restarts", "restart one after the other"),

@@ -77,6 +77,12 @@ pub struct Inputs {
     /// A hash of each file that was read, and of the names in each folder that was listed.
     pub files: BTreeMap<String, String>,
     pub cpu_features: BTreeSet<String>,
+    /// The id of each container image, by its name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub images: BTreeMap<String, String>,
+    /// A short hash of what its file says about each container.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub containers: BTreeMap<String, String>,
 }
 
 impl Guests {
@@ -105,7 +111,11 @@ impl Inputs {
     #[doc(hidden)]
     pub fn typed_changes(&self, later: &Inputs) -> Vec<String> {
         let command = (self.command != later.command).then(|| "the command has changed".to_owned());
-        command.into_iter().chain((self.check != later.check).then(|| "the check has changed".to_owned())).collect()
+        let check = (self.check != later.check).then(|| "the check has changed".to_owned());
+        let images = listed("images that have changed", differences(&self.images, &later.images).into_iter().flatten());
+        let containers = differences(&self.containers, &later.containers).into_iter().flatten();
+        let containers = listed("containers with another command or other variables", containers);
+        [command, check, images, containers].into_iter().flatten().collect()
     }
 
     /// Describes what is different in a later run, in phrases.

@@ -94,8 +94,15 @@ pub(crate) fn first_write_of_runner(
 
 /// The times in which a client stood still or had no process, and whether it only stood still.
 fn stops(timeline: &Timeline) -> Vec<(&str, Range<u64>, bool)> {
-    const KINDS: [&str; 6] =
-        ["pause-producer", "pause-client", "pause-command", "kill-command", "power-off-command", "restart-command"];
+    const KINDS: [&str; 7] = [
+        "pause-producer",
+        "pause-client",
+        "pause-command",
+        "kill-command",
+        "power-off-command",
+        "restart-command",
+        "replace-command",
+    ];
     let all = timeline.faults.iter().filter(|fault| KINDS.contains(&fault.kind.as_str())).map(|fault| {
         let client = fault.hit.client.as_ref().map_or("", crate::hit::Client::host);
         (

@@ -97,6 +97,8 @@ pub use marks::NamedMark;
 pub use nemesis_rule::*;
 pub use node_edits::{DamageFile, FileDamage, LimitFiles, NodeChange, Reconfigure};
 pub use not_built::{NOT_BUILT, WordKind};
+#[doc(hidden)]
+pub use operators::compose;
 pub use outside::MessageDelay;
 pub use outside::{CommandDelays, CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
 pub use outside::{LONGEST_SKIP, MAX_INSTANCES, OUTSIDE_ACTIONS};

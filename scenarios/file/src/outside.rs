@@ -13,13 +13,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The actions that hit outside clients or their command.
-pub const OUTSIDE_ACTIONS: [&str; 12] = [
+pub const OUTSIDE_ACTIONS: [&str; 13] = [
     "cut-connection",
     "delay-message",
     "hold-requests",
     "refuse-requests",
     "kill-command",
     "restart-command",
+    "replace-command",
     "pause-command",
     "isolate-command",
     "power-off-command",
@@ -29,7 +30,7 @@ pub const OUTSIDE_ACTIONS: [&str; 12] = [
 ];
 
 /// Those of them that need the command inside the simulated world.
-pub(crate) const GUEST_ACTIONS: [&str; 3] = ["slow-command", "isolate-command", "power-off-command"];
+pub(crate) const GUEST_ACTIONS: [&str; 4] = ["slow-command", "isolate-command", "power-off-command", "replace-command"];
 
 /// The most copies of a command.
 pub const MAX_INSTANCES: u32 = 16;
@@ -141,7 +142,7 @@ pub struct CommandDown {
     /// kill or a power loss.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub down: Option<SimDuration>,
-    /// Only for `restart-command`: the time from SIGTERM to SIGKILL, at most 10m. 5s by default.
+    /// Only for `restart-command` and `replace-command`: the time from SIGTERM to SIGKILL, at most 10m. 5s by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grace: Option<SimDuration>,
     /// With `--instances`: the target instance, counted from 1. Default: the instance whose message fires the step, or
@@ -157,8 +158,10 @@ pub struct CommandDown {
 impl Arguments for CommandDown {
     fn read(body: &mut Body<'_, '_>) -> Option<Self> {
         let (down, instance, service) = (body.down(), instance(body), body.name("service"));
-        let grace =
-            (body.word == "restart-command").then(|| read_time(&body.fields.get("grace")?, 0..=600_000)).flatten();
+        let grace = ["restart-command", "replace-command"]
+            .contains(&body.word)
+            .then(|| read_time(&body.fields.get("grace")?, 0..=600_000))
+            .flatten();
         Some(CommandDown { down: down?, grace, instance, service })
     }
 

@@ -1,5 +1,6 @@
 //! The running program: its version, its output, and the commands that start it again.
 
+pub mod cache;
 #[cfg(unix)]
 pub mod guard;
 pub mod output;

@@ -48,7 +48,7 @@ impl FixTest {
         let (_, scenario) = start.split_once(" run ").filter(|_| !start.starts_with(scenarios_spec::MUSEUM))?;
         let has = |flag| arguments.split(' ').take_while(|word| *word != "--").any(|word| word == flag);
 
-        let has_guests = arguments.contains(" -- ") || has("--system") || has("--kafka");
+        let has_guests = arguments.contains(" -- ") || has("--system") || has("--compose") || has("--kafka");
         let is_of_one_seed = scenario == crate::swarm::NAME || has("--crash-point") || has("--from-wire");
         (has_guests && !is_of_one_seed).then(|| FixTest { scenario: scenario.into(), arguments: arguments.into() })
     }

@@ -22,7 +22,9 @@ impl ClientSpec {
         let mut dependencies = Dependencies::of_application(&input, &folder);
 
         if let ClientSpec::Simulated(application) = self {
-            dependencies.add_variables(&application.environment);
+            let images = application.members.iter().filter_map(|member| member.image());
+            let images = images.map(|(name, id)| (format!("image {name}").into(), id.into()));
+            dependencies.add_variables(&Vec::from_iter(application.environment.iter().cloned().chain(images)));
         }
         if let ClientSpec::RealTime(service) = self {
             // Nothing records what a program reads in real time, so only the program itself is known.

@@ -63,6 +63,12 @@ pub trait Host: Send {
     fn real_files(&mut self) -> std::sync::Arc<dyn crate::RealFiles> {
         std::sync::Arc::new(crate::LocalFiles)
     }
+    /// Makes the guest a container. Called once for each start.
+    fn container(&mut self) -> Option<crate::Container> {
+        None
+    }
+    /// A health check has ended, with the end of its output. `None` stands for its timeout. No check follows one that has passed.
+    fn health_checked(&mut self, _end: Option<End>, _output: &[u8]) {}
     /// Called once for each start.
     fn inspector(&mut self) -> Option<Box<dyn Inspector>> {
         None
@@ -75,7 +81,7 @@ pub trait Host: Send {
     fn delays(&mut self) -> Delays {
         Delays::default()
     }
-    /// The next signal for all processes of the guest, such as 15 for SIGTERM.
+    /// The next signal for all processes of the guest, or for the first one of a container, such as 15 for SIGTERM.
     fn poll_signal(&mut self, _: &mut Context<'_>) -> Poll<u8> {
         Poll::Pending
     }

@@ -33,6 +33,7 @@
 #![cfg_attr(not(has_guests), allow(dead_code))]
 
 mod api;
+mod container;
 mod disk;
 mod errno;
 mod machine;
@@ -49,7 +50,8 @@ mod shared;
 use sim_loader::protocol;
 
 pub use api::{Delays, End, Failure, Host, Inspector, Limit, Notice, Program, Visit};
-pub use disk::{DiskContent, join_disks, written_files};
+pub use container::{Container, HealthCheck};
+pub use disk::{DiskContent, GuestDisk, join_disks, join_guests, written_files};
 
 pub use machine::{cpu_features, environment};
 pub use process::image_key;

@@ -1,5 +1,6 @@
 //! What a guest sees of its machine besides the real files: variables, names and the CPU.
 
+use crate::Container;
 use crate::api::Program;
 use crate::paths::bytes;
 use crate::protocol::Setup;
@@ -95,7 +96,7 @@ pub fn cpu_features() -> Vec<&'static str> {
 }
 
 /// The messages that describe a program, with the files by which it finds hosts and its user.
-pub(crate) fn describe(program: &Program) -> Vec<Setup> {
+pub(crate) fn describe(program: &Program, container: Option<&Container>) -> Vec<Setup> {
     let mut hosts = String::from("127.0.0.1 localhost\n");
     for (name, address) in std::iter::once(&program.host).chain(&program.names) {
         let _ = writeln!(hosts, "{address} {name}");
@@ -107,6 +108,8 @@ pub(crate) fn describe(program: &Program) -> Vec<Setup> {
         ("/etc/hostname", format!("{}\n", program.host.0)),
         ("/etc/resolv.conf", "nameserver 127.0.0.53\n".to_owned()),
         ("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n".to_owned()),
+    ];
+    let users = [
         ("/etc/passwd", format!("root:x:0:0::/root:/bin/sh\nguest:x:1000:1000::{home}:/bin/sh\n")),
         ("/etc/group", "root:x:0:\nguest:x:1000:\n".to_owned()),
     ];
@@ -120,7 +123,12 @@ pub(crate) fn describe(program: &Program) -> Vec<Setup> {
     for (name, value) in program.environment.iter().chain(&folder) {
         setup.push(Setup::Variable { text: [bytes(name), bytes(value)].join(&b'=') });
     }
-    setup.extend(system_files.map(|(path, content)| Setup::File { path: path.into(), content: content.into() }));
+    let file = |(path, content): (&str, String)| Setup::File { path: path.into(), content: content.into() };
+    setup.extend(system_files.map(file));
+    match container {
+        Some(container) => setup.push(container.describe()),
+        None => setup.extend(users.map(file)),
+    }
     setup.extend(program.empty_folders.iter().map(|path| Setup::EmptyFolder { path: bytes(path) }));
     setup.extend(
         program.files.iter().map(|(path, content)| Setup::File { path: bytes(path), content: content.clone() }),

@@ -18,6 +18,10 @@ pub trait RealFiles: Send + Sync {
     fn names(&self, path: &Path) -> io::Result<Vec<(OsString, u32)>>;
     /// Opens a regular file. The guest does not use its position.
     fn content(&self, path: &Path) -> io::Result<Arc<File>>;
+    /// The user and the group of a file in an image. `None` if the file belongs to whoever asks.
+    fn owner(&self, _path: &Path) -> Option<(u32, u32)> {
+        None
+    }
 }
 
 /// What a guest sees of a real name. Only regular files have a time, and folders have no size.
@@ -104,8 +108,10 @@ pub fn memory_file() -> io::Result<File> {
 pub(crate) fn reply(files: &dyn RealFiles, question: Question, held: &mut Option<Arc<File>>) -> io::Result<Vec<Reply>> {
     Ok(match question {
         Question::Status { path } => {
-            let FileStatus { mode, size, modified, target } = files.status(&path_from(path))?;
-            vec![Reply::Status { mode, size, modified, target: bytes(target) }]
+            let path = path_from(path);
+            let FileStatus { mode, size, modified, target } = files.status(&path)?;
+            let owner = files.owner(&path).map(|(user, group)| Reply::Owner { user, group });
+            owner.into_iter().chain([Reply::Status { mode, size, modified, target: bytes(target) }]).collect()
         }
         Question::Names { path } => {
             let names = files.names(&path_from(path))?.into_iter();

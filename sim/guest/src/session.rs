@@ -1,8 +1,8 @@
 //! One start of a guest: the turns between it and its world.
 
 use crate::api::{Delays, End, Failure, Host, Inspector, Limit, Notice, Program, Visit};
+use crate::container::Health;
 use crate::disk::Files;
-
 use crate::errno::ENOSPC;
 use crate::network::Sockets;
 use crate::process::Process;
@@ -79,6 +79,7 @@ struct Session<'a> {
     host: &'a mut dyn Host,
     program: &'a Program,
     inspector: Option<Box<dyn Inspector>>,
+    health: Health,
     sockets: Sockets,
     files: Files,
     shared: Option<crate::shared::Member>,
@@ -150,6 +151,10 @@ impl Session<'_> {
                 self.absorb(writer.into(), &data);
                 self.host.note(writer, &data);
             }
+            ToWorld::VisitorOutput { number: number @ Health::FIRST.., data } => self.health.output(number, &data),
+            ToWorld::VisitorEnded { number: number @ Health::FIRST.., ending } => {
+                self.health.ended(number, end_of(ending, self.program), self.env.mono(), self.host);
+            }
             ToWorld::VisitorOutput { number, data } => {
                 self.inspector.iter_mut().for_each(|inspector| inspector.output(Some(number), &data));
             }
@@ -211,9 +216,7 @@ impl Session<'_> {
         {
             self.news.push(match visit {
                 Visit::Signal(signal) => ToGuest::SignalHandlers { signal },
-                Visit::Shell(line) => {
-                    ToGuest::Visitor { number, line: line.into(), folder: paths::bytes(&self.program.folder) }
-                }
+                Visit::Shell(line) => ToGuest::Visitor { number, arguments: format!("/bin/sh\0-c\0{line}").into() },
             });
         }
         if self.news.is_empty() { Poll::Pending } else { Poll::Ready(()) }
@@ -226,8 +229,10 @@ impl Session<'_> {
             let _ = poll_fn(|cx| Poll::Ready(self.poll_news(cx))).await;
             return vec![answer];
         }
+        let wake_at = self.health.due().map_or(wake_at, |due| due.min(wake_at));
         self.env.clone().until(wake_at, poll_fn(|cx| self.poll_news(cx))).await;
 
+        self.news.extend(self.health.advance(self.env.mono(), self.host));
         self.shared.iter_mut().for_each(|member| member.catch_up(&mut self.news));
         let data = self.host.agent_orders();
         self.news.extend((!data.is_empty()).then_some(ToGuest::Orders { data }));
@@ -263,12 +268,17 @@ async fn simulate(
         image.map(|(path, file)| file.map_err(|error| Failure::Machine(format!("{}: {error}", path.display()))));
     #[cfg(has_guests)]
     crate::one_core::stay();
-    let (process, mut setup) = (Process::start(image.transpose()?, host.real_files())?, machine::describe(program));
+    let process = Process::start(image.transpose()?, host.real_files())?;
+    let container = host.container();
+    let mut setup = machine::describe(program, container.as_ref());
     let inspector = host.inspector();
     setup.extend(inspector.iter().filter(|inspector| inspector.wants_calls()).map(|_| Setup::ReportsCalls));
 
-    let files = Files::open(&env, &program.disk_folders, &mut setup).await;
-    let files = files.map_err(|error| Failure::Disk(error.to_string()))?;
+    let disk_failure = |error: std::io::Error| Failure::Disk(error.to_string());
+    let mut files = Files::open(&env, &program.disk_folders, &mut setup).await.map_err(disk_failure)?;
+    if let Some(volumes) = container.as_ref().and_then(|container| container.keeps_only.as_ref()) {
+        setup.push(files.replace_container(volumes).await.map_err(disk_failure)?);
+    }
     let (seed, (name, address), mut offset) = (env.entropy("guest").next_u64(), &program.host, wall_offset(&env));
     setup.insert(
         0,
@@ -289,6 +299,7 @@ async fn simulate(
         host,
         program,
         inspector,
+        health: Health::new(container.and_then(|container| container.health_check), env.mono()),
         sockets: Sockets::default(),
         files,
         answer: None,

@@ -27,7 +27,7 @@ pub(crate) const PAGE: u64 = 4096;
 pub(crate) const SECOND: u64 = 1_000_000_000;
 /// The unit of `times` and of `/proc`, in nanoseconds.
 pub(crate) const CLOCK_TICK: u64 = SECOND / 100;
-/// The user and the group of each guest.
+/// The user and the group of each guest that is not a container.
 pub(crate) const USER: u32 = 1000;
 
 // Positions among the registers of a signal frame.

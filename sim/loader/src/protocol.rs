@@ -131,6 +131,8 @@ messages! {
         12 LastId { id: u32 },
         /// See [`ToWorld::Call`].
         13 ReportsCalls,
+        /// The guest is a container of this user. `groups` has 4 bytes for each group. With `is_init`, it starts as process 1.
+        14 Container { user: u32, group: u32, groups: Vec<u8>, is_init: bool },
     }
 }
 
@@ -167,8 +169,8 @@ messages! {
         17 Orders { data: Vec<u8> },
         /// A signal for the processes that handle it, or for all if none does.
         18 SignalHandlers { signal: u8 },
-        /// Runs a line in a shell, beside the guest's processes.
-        19 Visitor { number: u32, line: Vec<u8>, folder: Vec<u8> },
+        /// Runs a command beside the guest's processes. Zeros separate its arguments.
+        19 Visitor { number: u32, arguments: Vec<u8> },
     }
 }
 
@@ -239,6 +241,8 @@ messages! {
         2 Name { name: Vec<u8>, kind: u32 },
         /// The real path from which the loader opens it.
         3 Content { place: Vec<u8> },
+        /// Comes before the status of a file that has an owner.
+        4 Owner { user: u32, group: u32 },
     }
 }
 
@@ -298,5 +302,17 @@ messages! {
         /// Sets an extended attribute.
         5 Attribute { inode: u32, name: Vec<u8>, value: Vec<u8> },
         6 NoAttribute { inode: u32, name: Vec<u8> },
+        7 Owner { inode: u32, user: u32, group: u32 },
+        /// Changes a folder that has no inode on the disk.
+        8 Folder { path: Vec<u8>, mode: u32, user: u32, group: u32 },
+        /// A new container has taken the place of the old one. See [`is_replaced`].
+        9 Replace { root: Vec<u8>, volumes: Vec<u8> },
     }
+}
+
+/// Whether [`Change::Replace`] undoes the changes of a path below `root`. Zeros separate the volumes, which count from `root`.
+pub fn is_replaced(path: &[u8], root: &[u8], volumes: &[u8]) -> bool {
+    let Some(path @ ([] | [b'/', ..])) = path.strip_prefix(root) else { return false };
+    let has_it = |volume: &[u8]| !volume.is_empty() && matches!(path.strip_prefix(volume), Some([] | [b'/', ..]));
+    !volumes.split(|byte| *byte == 0).any(has_it)
 }

@@ -32,11 +32,12 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
 const TRIAL_MAY_IMPORT: &[(&str, &[&str])] = &[
     ("scenarios-program", &[]),
     ("scenarios-machine", &["program"]),
+    ("scenarios-images", &[]),
     ("scenarios-file", &["program"]),
     ("scenarios-runner", &["program", "file"]),
     ("scenarios-agent", &["program"]),
     ("scenarios-apache", &["program", "machine", "agent", "file", "runner"]),
-    ("scenarios-application", &["program", "machine", "agent", "file", "runner"]),
+    ("scenarios-application", &["program", "machine", "images", "agent", "file", "runner"]),
     ("scenarios-playground", &["file", "runner"]),
     ("scenarios-spec", &["program", "machine", "file", "runner", "apache", "application"]),
     ("scenarios-search", &["program", "machine", "agent", "file", "runner", "apache", "application", "spec"]),

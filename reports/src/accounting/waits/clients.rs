@@ -116,7 +116,7 @@ impl Cluster<'_> {
             let state = match fault.kind.as_str() {
                 "crash-client" | "crash-producer" | "restart-producer" => HostState::Down,
                 "kill-command" | "power-off-command" => HostState::Down,
-                "restart-command" => HostState::Restarting,
+                "restart-command" | "replace-command" => HostState::Restarting,
                 "pause-client" | "pause-producer" | "pause-command" => HostState::Paused,
                 "isolate-command" => HostState::Isolated,
                 _ => return None,

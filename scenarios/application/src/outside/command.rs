@@ -37,6 +37,8 @@ pub(super) struct Command {
     pub(super) is_ready: bool,
     /// When it first listened on the port of its service.
     pub(super) listened: Option<SimTime>,
+    /// Whether its health check has passed, or how it has last failed. `None` until a check has ended.
+    pub(super) health: Option<Result<(), String>>,
     /// When its latest process started.
     pub(super) started: SimTime,
     /// Whether that process has fetched.
@@ -73,6 +75,7 @@ impl Command {
             is_held: false,
             is_ready: false,
             listened: None,
+            health: None,
             member,
             restarts: plan.restarts,
             failures: 0,
@@ -86,6 +89,19 @@ impl Command {
 
     pub(super) fn has_process(&self) -> bool {
         matches!(self.state, State::Running | State::Paused)
+    }
+
+    /// What keeps it from being ready, as the end of two sentences: `it exited before it ...`, and `it did not ...`.
+    pub(super) fn awaited(&self) -> Option<[String; 2]> {
+        match self.member.port {
+            _ if self.member.health().is_some() && self.health != Some(Ok(())) => {
+                Some(["passed its health check", "pass its health check"].map(str::to_owned))
+            }
+            Some(port) if self.listened.is_none() => {
+                Some(["listened", "listen"].map(|verb| format!("{verb} on port {port}")))
+            }
+            _ => None,
+        }
     }
 
     pub(super) fn works(&self) -> bool {
@@ -146,7 +162,8 @@ impl Command {
         if std::mem::replace(&mut self.faults, mailbox.account.len()) != self.faults {
             self.failures = 0;
         }
-        self.is_ready |= self.listened.is_some_and(|at| now >= at + WARMING_UP);
+        let has_warmed_up = self.listened.is_none_or(|at| now >= at + WARMING_UP);
+        self.is_ready = self.is_ready || self.member.has_probe() && has_warmed_up && self.awaited().is_none();
 
         let is_guest = !mailbox.instances.is_empty();
         for fault in mailbox.active() {
@@ -171,7 +188,7 @@ impl Command {
         };
         if order == Order::Start {
             (self.started, self.has_fetched) = (now, false);
-            self.is_ready |= self.member.port.is_none() && self.member.role != Role::Once;
+            self.is_ready |= !self.member.has_probe() && self.member.role != Role::Once;
         }
         self.state = state;
         out.push(Output::Order(self.instance, order));
@@ -184,14 +201,17 @@ impl Command {
         if self.state != State::Absent {
             (self.state, self.exited) = (State::Down, moment(now));
         }
+        // Only a consumer starts again after exit code 0. Any other program would run again and again without a reason.
+        let is_restarted = matches!(exit, Exit::Code(1..) | Exit::Signal(_))
+            || self.is_consumer && self.member.container.as_ref().is_some_and(|one| one.restarts_always);
         match exit {
             _ if was_expected => {}
-            Exit::Code(1..) | Exit::Signal(_) if let Some(delay) = self.next_restart(now, is_calm) => {
+            _ if is_restarted && let Some(delay) = self.next_restart(now, is_calm) => {
                 self.not_before = now + delay;
                 self.survived.push((moment(now), self.instance, exit));
             }
             exit => {
-                self.is_ready |= self.member.port.is_none();
+                self.is_ready |= !self.member.has_probe();
                 self.ending = Some(Ending::Exited(exit));
             }
         }

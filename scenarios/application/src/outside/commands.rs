@@ -1,7 +1,7 @@
 //! All instances of a command, or of the services of a system. Under `trial serve` there is one.
 
 use super::command::Command;
-use super::guests::{Member, READY_TIME, Role};
+use super::guests::{Member, Role};
 use super::{Activity, ClientSetup, Ending, Exit, Output, Stop};
 use broker_types::lean::LeanSort;
 use scenarios_runner::cluster::mailbox::{BridgeMailbox, OutsideFault};
@@ -38,24 +38,31 @@ impl Commands {
             .is_some()
     }
 
-    /// A service that has run for too long, or has ended, without ever listening on its port. Returns its index, and why.
+    /// A health check has ended. The first success counts for the whole run.
+    pub(super) fn health_checked(&mut self, instance: usize, result: Result<(), String>) {
+        let health = &mut self.0[instance].health;
+        *health = health.take().filter(Result::is_ok).or(Some(result));
+    }
+
+    /// A service that has run for too long, or has ended, without ever becoming ready. Returns its index, and why.
     pub(super) fn never_ready(&self, now: SimTime) -> Option<(usize, String)> {
-        self.0.iter().enumerate().filter(|(_, command)| command.listened.is_none()).find_map(|(index, command)| {
-            let port = command.member.port?;
+        self.0.iter().enumerate().filter(|(_, command)| !command.is_ready).find_map(|(index, command)| {
+            let ([past, present], time) = (command.awaited()?, command.member.ready_time());
             let why = match command.ending() {
-                Some(Ending::Exited(exit)) => format!("it {} before it listened on port {port}", exit.phrase()),
-                None if command.works() && now >= command.started + READY_TIME => {
-                    format!("it did not listen on port {port} within {READY_TIME:?}")
+                Some(Ending::Exited(exit)) => format!("it {} before it {past}", exit.phrase()),
+                None if command.works() && now >= command.started + time => {
+                    format!("it did not {present} within {time:?}")
                 }
                 _ => return None,
             };
-            Some((index, format!("{why}, so it never became ready")))
+            let check = command.health.clone().and_then(Result::err).map(|how| format!("; the last check {how}"));
+            Some((index, format!("{why}, so it never became ready{}", check.unwrap_or_default())))
         })
     }
 
     /// Whether all services are ready, or with `once` have started.
     pub(super) fn are_up(&self) -> bool {
-        self.0.iter().all(|command| command.is_ready || command.works() && command.member.port.is_none())
+        self.0.iter().all(|command| command.is_ready || command.works() && !command.member.has_probe())
     }
 
     /// Whether a service with `once` has not ended yet.

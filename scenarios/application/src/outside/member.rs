@@ -1,5 +1,6 @@
 //! What runs on one host of an application.
 
+use super::container::Container;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -32,14 +33,20 @@ pub struct Member {
     pub role: Role,
     pub(crate) command: Vec<String>,
     pub(crate) setup: Option<Vec<String>>,
+    /// It is ready once it listens there.
     pub(crate) port: Option<u16>,
+    /// The ports on the loopback interfaces of other hosts that lead to it, each with its own port.
+    pub(crate) published: Vec<(u16, u16)>,
+    /// More names of its service.
+    pub(crate) aliases: Vec<String>,
     /// The indexes of the members that it waits for.
     pub(crate) after: Vec<usize>,
     pub(crate) environment: Vec<(String, String)>,
-    /// Its working folder, unless that is the one of `trial`.
+    /// The folder of its file. It is also its working folder, unless it has a container.
     pub(crate) folder: Option<PathBuf>,
     /// The hosts and ports of `kafka.addresses`.
     pub(crate) brokers: Vec<(String, u16)>,
+    pub(crate) container: Option<Container>,
 }
 
 /// The command that runs a line. Without the trap, SIGTERM would end the shell at once, and its children with it.
@@ -60,6 +67,39 @@ impl Member {
 
     pub fn of_check(line: &str) -> Member {
         Member { name: "check".to_owned(), number: 1, role: Role::Check, command: in_shell(line), ..Member::default() }
+    }
+
+    /// Gives it the names under which the others reach the brokers.
+    #[must_use]
+    pub fn with_brokers_of(self, others: &[Member]) -> Member {
+        Member { brokers: others.first().map(|other| other.brokers.clone()).unwrap_or_default(), ..self }
+    }
+
+    /// The hosts of a service that has the name of this member.
+    pub(crate) fn instances(self, count: u32) -> Vec<Member> {
+        let first = Member { service: Some(self.name.clone()), number: 1, ..self };
+        let numbered = |number| Member { name: format!("{}-{number}", first.name), number, ..first.clone() };
+        if count == 1 { vec![first] } else { (1..=count).map(numbered).collect() }
+    }
+
+    pub(crate) fn health(&self) -> Option<&super::container::Health> {
+        self.container.as_ref()?.health.as_ref()
+    }
+
+    /// Whether it is ready only when it listens on its port, or is healthy.
+    pub(crate) fn has_probe(&self) -> bool {
+        self.port.is_some() || self.health().is_some()
+    }
+
+    /// How long it may take to become ready.
+    pub(crate) fn ready_time(&self) -> Duration {
+        self.health().map_or(READY_TIME, |health| health.patience().max(READY_TIME))
+    }
+
+    /// The signal that asks it to stop.
+    pub(crate) fn stop_signal(&self) -> u8 {
+        const SIGTERM: u8 = 15;
+        self.container.as_ref().and_then(|one| one.resolved.as_ref()).map_or(SIGTERM, |one| one.stop_signal)
     }
 
     pub fn is_called(&self, name: &str) -> bool {

@@ -14,6 +14,7 @@ mod check;
 mod clients;
 mod command;
 mod commands;
+mod container;
 mod control_steps;
 mod copies;
 mod defaults;

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// Later spans are not kept.
 const MAX_SPANS: usize = 100_000;
 /// These do their harm when they begin. Input that arrives later only waits for the next process.
-const SUDDEN: [&str; 3] = ["kill-command", "restart-command", "power-off-command"];
+const SUDDEN: [&str; 4] = ["kill-command", "restart-command", "replace-command", "power-off-command"];
 
 #[derive(Clone, Default)]
 #[non_exhaustive]

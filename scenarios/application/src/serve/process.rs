@@ -162,7 +162,7 @@ impl Process {
     pub(super) fn apply(&self, order: Order) {
         match order {
             Order::Start => {}
-            Order::Kill | Order::PowerOff => self.0.signal(Signal::KILL),
+            Order::Kill | Order::PowerOff | Order::Replace(_) => self.0.signal(Signal::KILL),
             Order::Pause => self.0.signal(Signal::STOP),
             Order::Resume => self.0.signal(Signal::CONT),
             Order::Terminate(grace) => {

@@ -1,13 +1,29 @@
 //! What a run of an application depended on, and the same application as a replay shows it.
 
-use crate::outside::guests::{Application, Role, in_shell};
+use crate::outside::guests::{Application, Member, Role, beside, in_shell};
 use broker_types::lean::LeanSet;
 use reports::guests::Inputs;
 use scenarios_machine::{Place, Places, Record, Text, variables};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+/// The name of a container, and a hash of its command and its variables from which no secret can be guessed.
+fn described(member: &Member) -> (String, String) {
+    let variables = member.environment.iter().flat_map(|(name, value)| [name, value]);
+    let text = member.command.iter().chain(variables).map(String::as_str).collect::<Vec<_>>().join("\0");
+    let hidden = scenarios_program::secrets::known().hide(&text).into_owned();
+    (member.name.clone(), format!("{:04x}", xxhash_rust::xxh3::xxh3_64(hidden.as_bytes()) as u16))
+}
+
 impl Application {
+    /// The files that describe it. No guest reads them, but a replay needs them.
+    pub(super) fn descriptions(&self) -> Vec<PathBuf> {
+        let folder = self.members.iter().find_map(|member| member.folder.as_ref());
+        let of_variables =
+            folder.into_iter().flat_map(|folder| self.compose.files.iter().map(|file| beside(folder, file)));
+        self.system.iter().cloned().chain(of_variables).collect()
+    }
+
     /// `read` are the files of its own guests.
     pub(super) fn inputs(&self, read: &LeanSet<PathBuf>) -> Inputs {
         let files = self.machine.published_files();
@@ -21,7 +37,9 @@ impl Application {
             check: self.options.check.clone(),
             folder: self.folder.to_string_lossy().into_owned(),
             environment: environment.collect(),
-            files: read.iter().chain(&self.system).map(file).collect(),
+            files: read.iter().chain(&self.descriptions()).map(file).collect(),
+            images: self.members.iter().filter_map(Member::image).map(|(name, id)| (name.to_owned(), id)).collect(),
+            containers: self.members.iter().filter(|member| member.container.is_some()).map(described).collect(),
             cpu_features: sim_guest::cpu_features().into_iter().map(str::to_owned).collect(),
         }
     }

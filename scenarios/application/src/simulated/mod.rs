@@ -12,6 +12,7 @@ use scenarios_runner::cluster::NodeSoftware;
 use scenarios_runner::logs;
 use scenarios_runner::run::Options;
 use sim_guest::RealFiles;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// Returns whether guests find the Java agent.
@@ -45,8 +46,9 @@ pub fn run(
     let has_delays = |step: &Step| matches!(&step.action, Action::SlowCommand(fault) if fault.threads.delays.is_some());
     let has_agent = scenario.steps.iter().any(has_delays) && provide_agent(machine);
     let application = Arc::new(Application { has_agent, machine: machine.clone(), ..Application::clone(application) });
-    // No guest reads this file, but a replay needs it.
-    application.system.iter().filter(|file| file.is_file()).for_each(|file| drop(machine.content(file)));
+    let is_readable =
+        |file: &&PathBuf| file.is_file() || !file.exists() && !file.starts_with("/proc") && !file.starts_with("/dev");
+    application.descriptions().iter().filter(is_readable).for_each(|file| drop(machine.content(file)));
 
     let outside = Outside::of_guests(plan, application.clone());
     outside.activity().output.file =
@@ -55,6 +57,7 @@ pub fn run(
     let activity = std::mem::take(&mut *outside.activity());
 
     report.timeline.met_work = Some(activity.profile.met(&report.timeline.faults));
+    application.compose.assumptions.iter().for_each(|assumption| report.timeline.assume(assumption.clone()));
     if !has_agent && activity.notices.files.iter().any(|file| file.ends_with("libjvm.so")) {
         let text = "A run without delays of threads has no Java agent, and so no search for deadlocks.";
         report.timeline.assume(reports::AssumptionKind::NotSearched.minor(text.to_owned()));

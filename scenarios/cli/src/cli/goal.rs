@@ -59,10 +59,21 @@ pub(crate) struct ProgramArgs {
     pub(crate) simulated: bool,
     /// A TOML file of services to run instead of a single command. Each service runs on its own simulated host. The
     /// file's `[flags]` table can set the application flags, such as --feed.
-    #[arg(long, value_name = "FILE", conflicts_with = "command")]
+    #[arg(long, value_name = "FILE", conflicts_with = "command", group = "services_file")]
     pub(crate) system: Option<String>,
-    /// Ignores the `[flags]` table in the --system file.
-    #[arg(long, requires = "system")]
+    /// A Compose file whose services run from their images, each on its own simulated host. The simulated cluster
+    /// replaces the file's brokers.
+    #[arg(long, value_name = "FILE", conflicts_with = "command", group = "services_file")]
+    pub(crate) compose: Option<String>,
+    /// Runs only this service of the Compose file, and the services that it depends on. Can be repeated.
+    #[arg(long = "service", value_name = "NAME", requires = "compose")]
+    pub(crate) services: Vec<String>,
+    /// An archive from `docker save`, a folder of such archives, or an OCI layout. Can be repeated. Without this flag,
+    /// images come from your `docker` or `podman`.
+    #[arg(long, value_name = "PATH", requires = "services_file")]
+    pub(crate) images: Vec<String>,
+    /// Ignores the `[flags]` table in the --system file, or the broker settings in the --compose file.
+    #[arg(long, requires = "services_file")]
     pub(crate) no_file_flags: bool,
     #[command(flatten)]
     pub(crate) check: CheckLine,
@@ -71,6 +82,16 @@ pub(crate) struct ProgramArgs {
 impl ProgramArgs {
     /// Marks a command line that has all flags. The line that repeats a run has it, so no replaced key comes back.
     pub(crate) const COMPLETE: &str = "--no-file-flags";
+
+    /// The file that describes the services.
+    pub(crate) fn file(&self) -> Option<&String> {
+        self.system.as_ref().or(self.compose.as_ref())
+    }
+
+    /// The flag that names that file.
+    pub(crate) fn file_flag(&self) -> Option<&'static str> {
+        self.file().map(|_| if self.compose.is_some() { "--compose" } else { "--system" })
+    }
 }
 
 fn parse_feed(text: &str) -> Result<(String, Option<PathBuf>), String> {

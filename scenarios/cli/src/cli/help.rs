@@ -14,7 +14,10 @@ const KAFKA: &str = "kafka upgrade-to patch baseline changes-since mutant crash-
 const HEADINGS: [(&str, &str); 6] = [
     ("Settings", "set config compare max-memory run-to-end"),
     ("Apache Kafka", KAFKA),
-    ("Your application", "-- simulated system check topic copies expect feed rate input records null-marker"),
+    (
+        "Your application",
+        "-- simulated system compose service images check topic copies expect feed rate input records null-marker",
+    ),
     ("Your application", "instances restarts quiet-time time-limit no-kills tls user"),
     ("Your application", "input-format burst never-commits changes-values date no-file-flags"),
     ("Inspect the run", "files signal exec calls output on"),
@@ -26,7 +29,7 @@ const USUAL: [(&str, &str, &str); 22] = [
     ("explore", "swarm runs time out config compare kafka", "leader-alone --compare min.insync.replicas=1,2"),
     (
         "hunt",
-        "runs time simulated copies expect feed check system",
+        "runs time simulated copies expect feed check system compose",
         "--simulated --copies orders:invoices --expect at-least-once -- python billing.py",
     ),
     ("serve", "port open set topic copies expect", "--topic orders:3"),

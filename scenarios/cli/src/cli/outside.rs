@@ -109,7 +109,7 @@ pub struct HuntArgs {
     #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
     pub out: Option<PathBuf>,
     /// The command that starts your application.
-    #[arg(last = true, required_unless_present = "system", value_name = "COMMAND")]
+    #[arg(last = true, required_unless_present = "services_file", value_name = "COMMAND")]
     pub command: Vec<OsString>,
     #[command(flatten)]
     pub(crate) programs: ProgramArgs,
@@ -129,7 +129,7 @@ impl HuntArgs {
 }
 
 const HUNT_HELP: &str =
-    "Each run uses a fresh cluster. With --copies, --feed or --system, the faults include killing and
+    "Each run uses a fresh cluster. With --copies, --feed or services, the faults include killing and
 restarting the application. The application may then also exit after a fatal Kafka error, and is
 restarted.
 
@@ -137,6 +137,7 @@ Examples:
   trial hunt --simulated --copies orders:invoices --expect at-least-once -- python billing.py
   trial hunt --simulated --feed orders --check 'python check.py' -- python sink.py
   trial hunt --simulated --feed orders --system shop.toml
+  trial hunt --simulated --feed orders --compose compose.yaml
   trial hunt --runs 50 --copies orders:invoices --expect exactly-once -- python billing.py";
 
 /// The cluster that an application gets, and what is expected of the application.

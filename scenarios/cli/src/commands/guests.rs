@@ -8,11 +8,10 @@ use super::{INVALID_FILE, TRY_AGAIN, color};
 use crate::cli::{ApplicationArgs, Common, GuestArgs, HostArgs, ProgramArgs};
 use broker_security::{TestListener, TestUser};
 use scenarios_application::outside::Date;
-use scenarios_application::outside::guests::{Application, CommandOptions, Member, Role, System, read_system};
-use scenarios_file::{ClientKind, Loaded, Scenario};
+use scenarios_application::outside::guests::{Application, CommandOptions, Compose, ContainerFlags, Member, Role};
+use scenarios_file::{Action, ClientKind, Loaded, Scenario};
+use scenarios_machine::Machine;
 use scenarios_machine::bundle::Bundle;
-use scenarios_machine::{Machine, Place};
-use sim_guest::RealFiles;
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
@@ -27,7 +26,7 @@ pub(super) type Typed<'a> = (&'a ProgramArgs, &'a [OsString]);
 /// The exit code, after the error was printed.
 pub(super) fn optional(args: &GuestArgs) -> Result<Option<Application>, ExitCode> {
     match args.given().or(args.programs.check.line.as_ref().map(|_| "--check")) {
-        _ if !args.command.is_empty() || args.programs.system.is_some() => {
+        _ if !args.command.is_empty() || args.programs.file().is_some() => {
             application(&args.shared(), &args.hosts, (&args.programs, &args.command)).map(Some)
         }
         Some(flag) => Err(refuse(&format!("{flag} needs a command; add `-- COMMAND` at the end"))),
@@ -36,10 +35,11 @@ pub(super) fn optional(args: &GuestArgs) -> Result<Option<Application>, ExitCode
 }
 
 pub(super) fn application(args: &ApplicationArgs, hosts: &HostArgs, typed: Typed<'_>) -> Result<Application, ExitCode> {
-    if hosts.instances.is_some() && typed.0.system.is_some() {
-        return Err(refuse("--instances does not apply to --system; give a service the key `instances`"));
+    if let Some(flag) = hosts.instances.and(typed.0.file_flag()) {
+        let key = if typed.0.compose.is_some() { "scale" } else { "instances" };
+        return Err(refuse(&format!("--instances does not apply to {flag}; give a service the key `{key}`")));
     }
-    let goal = goal(args, false, typed.0.system.is_some())?;
+    let goal = goal(args, false, typed.0.file().is_some())?;
     let mut copy_flags = copy_flags(args);
     copy_flags.extend(typed.0.no_file_flags.then(|| ProgramArgs::COMPLETE.to_owned()));
     let options = CommandOptions {
@@ -55,50 +55,16 @@ pub(super) fn application(args: &ApplicationArgs, hosts: &HostArgs, typed: Typed
         copy_flags,
         system: None,
         check: None,
+        containers: ContainerFlags::default(),
     };
     set_up(with_options(options, &hosts.users, typed, None)?, &Machine::default())
 }
 
-/// Reads the file that the recorded run had. `typed` must have its name, so that no other one seems to run.
-fn packed_system(bundle: &Bundle, typed: &str, recorded: Option<&str>) -> Result<System, String> {
-    let is_meant = recorded.is_some_and(|recorded| Path::new(recorded).file_name() == Path::new(typed).file_name());
-    let path =
-        bundle.record.places.get(&Place::SystemFile).filter(|_| is_meant).ok_or("the bundle has no such system")?;
-    let file = bundle.content(path.path()).or(Err("the bundle lacks it; `pack` takes it only with --with-file"))?;
-    read_system(&sim_guest::path_of_open(&file))
-}
-
-/// The hosts of a system or of a command, and then that of the check.
-fn members(
-    programs: &ProgramArgs,
-    command: &[String],
-    options: &CommandOptions,
-    bundle: Option<&Bundle>,
-) -> Result<Vec<Member>, ExitCode> {
-    let read = |file: &str| {
-        let system = match bundle {
-            Some(bundle) => packed_system(bundle, file, options.system.as_deref())?,
-            None => read_system(file.as_ref())?,
-        };
-
-        // Only the options of a stored run have a system already. Those include the flags.
-        if !system.flags.is_empty() && !programs.no_file_flags && options.system.is_none() {
-            return Err("only the program `trial` reads [flags], and only from a regular file".to_owned());
-        }
-        Ok(system.members)
-    };
-    let mut members = match &programs.system {
-        None => Member::of_command(command, options.instances),
-        Some(file) => read(file).map_err(|why| {
-            eprintln!("trial: {file}: {}", broker_types::OneLine(&why));
-            ExitCode::from(INVALID_FILE)
-        })?,
-    };
-    if let Some(line) = &programs.check.line {
-        members.pop_if(|last| last.role == Role::Check);
-        members.push(Member::of_check(line));
+/// The scenario has the settings of the Compose file by now, so the line that repeats a run must not apply them again.
+pub(super) fn mark_complete(application: &mut Application) {
+    if application.compose.cluster.take().is_some() {
+        application.options.copy_flags.push(ProgramArgs::COMPLETE.to_owned());
     }
-    Ok(members)
 }
 
 /// Adds the programs, and the folder and the environment of this process.
@@ -113,10 +79,19 @@ pub(super) fn with_options(
     let command: Option<Vec<String>> = command.iter().map(|word| Some(word.to_str()?.to_owned())).collect();
     let command = command.ok_or_else(|| refuse("the command is not valid UTF-8; put it into a script"))?;
 
-    let members = members(programs, &command, &options, bundle)?;
+    let (mut members, compose) = match programs.file() {
+        None => (Member::of_command(&command, options.instances), Compose::default()),
+        Some(file) => super::services::read(file, programs, options.system.as_deref(), bundle)?,
+    };
+    if let Some(line) = &programs.check.line {
+        members.pop_if(|last| last.role == Role::Check);
+        members.push(Member::of_check(line).with_brokers_of(&members));
+    }
     options.goal.has_check = members.last().is_some_and(|last| last.role == Role::Check);
     options.instances = members.len() as u32 - u32::from(options.goal.has_check);
-    (options.system, options.check) = (programs.system.clone(), programs.check.line.clone());
+    (options.system, options.check) = (programs.file().cloned(), programs.check.line.clone());
+    let ProgramArgs { images, services, .. } = programs.clone();
+    options.containers = ContainerFlags { is_compose: programs.compose.is_some(), images, services };
 
     let folder = std::env::current_dir().map_err(|error| {
         eprintln!("trial: cannot find the working folder: {error}");
@@ -125,7 +100,8 @@ pub(super) fn with_options(
     Ok(Application {
         command,
         members,
-        system: programs.system.as_ref().map(|file| folder.join(file).canonicalize().unwrap_or(folder.join(file))),
+        compose,
+        system: programs.file().map(|file| folder.join(file).canonicalize().unwrap_or(folder.join(file))),
         prepared: None,
         has_agent: false,
         machine: Machine::default(),
@@ -191,17 +167,26 @@ pub(super) fn check_services(scenario: &Scenario, named: &str, application: &App
     let count = |name: &str| application.members.iter().filter(|member| member.is_called(name)).count() as u32;
     let mut known: Vec<&str> = application.members.iter().filter_map(|member| member.service.as_deref()).collect();
     known.dedup();
+    let has_images = |name: Option<&str>| {
+        let is_meant = |member: &&Member| name.map_or(member.role != Role::Check, |name| member.is_called(name));
+        application.members.iter().filter(is_meant).all(|member| member.image().is_some())
+    };
 
     for (number, step) in (1..).zip(&scenario.steps) {
         let why =
             match (step.services().iter().find(|name| count(name) == 0), step.action.service(), step.action.instance())
             {
-                (Some(name), ..) if known.is_empty() => format!("unknown service `{name}`; only --system has services"),
+                (Some(name), ..) if known.is_empty() => {
+                    format!("unknown service `{name}`; only --system and --compose have services")
+                }
                 (Some(name), ..) => format!("unknown service `{name}`; expected one of {}", known.join(", ")),
                 (_, Some(name), Some(instance)) if instance > count(name) => {
                     format!("`{name}` has no instance {instance}")
                 }
                 (_, None, Some(_)) if !known.is_empty() => "with --system, `instance` needs `service`".to_owned(),
+                (_, name, _) if matches!(step.action, Action::ReplaceCommand(_)) && !has_images(name) => {
+                    "`replace-command` needs a service with an image; name one in `service`".to_owned()
+                }
                 _ => continue,
             };
         eprintln!("trial: {named}: step {number}: {}", broker_types::OneLine(&why));

@@ -59,12 +59,13 @@ fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
         };
         let named = given.scenario.as_deref().unwrap_or("hunt");
         guests::adapt(&mut scenario, named, &application, common)?;
-        Settings::read(&given.settings)?.apply(named, &mut scenario, None)?;
+        Settings::read_for(&given.settings, Some(&application))?.apply(named, &mut scenario, None)?;
+        guests::mark_complete(&mut application);
         let bug = selected_bug(given.bug.as_deref())?;
         args.out.as_deref().map_or(Ok(()), guests::create_out)?;
         application.signal = signals();
         (scenario, bug, application.signal.clone(), ClientSpec::Simulated(application.into()))
-    } else if let Some(flag) = args.hosts.given().or(args.programs.system.as_ref().map(|_| "--system")) {
+    } else if let Some(flag) = args.hosts.given().or(args.programs.file_flag()) {
         return Err(super::refuse(&format!("{flag} needs --simulated")));
     } else {
         let Prepared { scenario, bug, service } =
@@ -82,7 +83,7 @@ fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
         jobs: jobs_for(args.jobs, [&scenario].into_iter()),
         base: RunSpec { clients, bug, ..RunSpec::new("", scenario, args.campaign) },
         dir: args.out.clone().unwrap_or("target/trial".into()),
-        may_restart: (given.copies.is_some() || !given.feeding.feed.is_empty() || args.programs.system.is_some())
+        may_restart: (given.copies.is_some() || !given.feeding.feed.is_empty() || args.programs.file().is_some())
             && !args.no_kills,
         signal,
         deadline: Duration::MAX,

@@ -28,6 +28,7 @@ mod run;
 mod scenario;
 mod selection;
 mod serve;
+mod services;
 mod settings;
 mod shards;
 mod shrink;
@@ -126,8 +127,8 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Explain(args) if args.cures.cures => {
             code(cures::cures(&folder_of(args.what.as_ref()), &args.cures, &common))
         }
-        Command::Explain(args) if args.cures.programs.system.is_some() || args.cures.programs.check.line.is_some() => {
-            refuse("only `explain --cures` takes --system and --check")
+        Command::Explain(args) if args.cures.programs.file().is_some() || args.cures.programs.check.line.is_some() => {
+            refuse("only `explain --cures` takes --system, --compose and --check")
         }
         Command::Explain(args) if !args.cures.command.is_empty() => explain::after_dashes(args, &common),
         Command::Explain(args) => explain::explain(&args, &common),

@@ -346,7 +346,7 @@ impl Recorded {
         typed @ (programs, command): guests::Typed<'_>,
         bundle: Option<&Bundle>,
     ) -> Result<Option<Application>, ExitCode> {
-        let has_programs = !command.is_empty() || programs.system.is_some();
+        let has_programs = !command.is_empty() || programs.file().is_some();
         let Some((options, _)) = &self.guests else {
             let why =
                 format!("{} had no command inside the simulation; remove `-- COMMAND` and its flags", folder.display());

@@ -42,7 +42,7 @@ pub(super) fn load_or_draw(
 
 pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode> {
     let application = guests::optional(&args.guests)?.map(Arc::new);
-    let settings = Settings::read(&args.settings)?;
+    let settings = Settings::read_for(&args.settings, application.as_deref())?;
     if settings.software.apache.is_some() && (args.bug.is_some() || args.log.is_some()) {
         return Err(super::refuse("--bug and --log apply only to our broker; kafka.log has the logs of Apache Kafka"));
     }

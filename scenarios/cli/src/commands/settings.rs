@@ -3,6 +3,7 @@
 use super::{INVALID_FILE, USAGE};
 use crate::cli::{BrokerArgs, SettingArgs};
 use scenarios_apache::{Apache, Unavailable};
+use scenarios_application::outside::guests::Application;
 use scenarios_file::{Bytes, Config, MAX_FILE_BYTES, Overrides, Scenario};
 use scenarios_file::{Software, Tuning};
 use scenarios_machine::Machine;
@@ -27,12 +28,17 @@ impl Settings {
     /// # Errors
     /// The exit code, after the error was printed.
     pub(super) fn read(args: &SettingArgs) -> Result<Self, ExitCode> {
+        Self::read_for(args, None)
+    }
+
+    /// The brokers in the application's Compose file count as one more file of `--config`.
+    pub(super) fn read_for(args: &SettingArgs, application: Option<&Application>) -> Result<Self, ExitCode> {
         let (mut overrides, mut flags) = (Overrides::default(), Vec::new());
         for assignment in &args.set {
             overrides.set(assignment).map_err(|why| refuse("--set", &[why], USAGE))?;
             flags.extend(["--set".to_owned(), assignment.clone()]);
         }
-        for name in add_files(&mut overrides, args)? {
+        for name in add_files(&mut overrides, args, application)? {
             flags.extend(["--config".to_owned(), if name.starts_with('-') { format!("./{name}") } else { name }]);
         }
         if let Some(limit) = args.max_memory {
@@ -122,8 +128,14 @@ impl Settings {
 }
 
 /// Reads the files of `--config`, and returns their names.
-fn add_files(overrides: &mut Overrides, args: &SettingArgs) -> Result<Vec<String>, ExitCode> {
-    let mut files = Vec::new();
+fn add_files(
+    overrides: &mut Overrides,
+    args: &SettingArgs,
+    application: Option<&Application>,
+) -> Result<Vec<String>, ExitCode> {
+    let of_compose = application.and_then(|one| one.options.system.clone().zip(one.compose.cluster.clone()));
+    let mut files = Vec::from_iter(of_compose.map(|(name, text)| (name, text.into_bytes())));
+    let implied = files.len();
     for path in args.configs() {
         let name = path.display().to_string();
         let bytes = read_file(path).map_err(|error| refuse(&name, &[error.to_string()], INVALID_FILE))?;
@@ -137,7 +149,7 @@ fn add_files(overrides: &mut Overrides, args: &SettingArgs) -> Result<Vec<String
     };
     let borrowed: Vec<_> = files.iter().map(|(name, bytes)| (name.as_str(), bytes.as_slice())).collect();
     print("note", source, &overrides.add_files(&borrowed).map_err(|why| refuse(source, &[why], INVALID_FILE))?);
-    Ok(files.into_iter().map(|(name, _)| name).collect())
+    Ok(files.into_iter().skip(implied).map(|(name, _)| name).collect())
 }
 
 /// Why a scenario cannot run. `shortened` is the part of it that will.

@@ -22,10 +22,12 @@ use std::sync::atomic::Ordering;
 const PLAIN_EVERY: u32 = 25;
 
 pub(super) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode> {
-    let (args, application) = with_stored_run(args)?;
-    let (args, application) = (&args, application.map(Arc::new));
+    let (args, mut application) = with_stored_run(args)?;
+    let args = &args;
     let bug = selected_bug(args.bug.as_deref())?;
-    let (scenario, seed) = failing_run(args, application.as_deref(), common)?;
+    let (scenario, seed) = failing_run(args, application.as_ref(), common)?;
+    application.iter_mut().for_each(guests::mark_complete);
+    let application = application.map(Arc::new);
     if let Some(file) = args.out.as_ref().map(|dir| dir.join(FILE)).filter(|file| file.exists()) {
         return Err(refuse(&format!("{} already exists; choose another folder or omit --out", file.display()), USAGE));
     }
@@ -109,7 +111,7 @@ fn failing_run(
     common: &Common,
 ) -> Result<(Scenario, u64), ExitCode> {
     let no_seed = || refuse("shrinking needs the seed of a failing run; add --seed", USAGE);
-    let settings = Settings::read(&args.settings)?;
+    let settings = Settings::read_for(&args.settings, application)?;
     let mut scenario = match application {
         Some(application) => guests::scenario(&args.scenario, application, common)?.scenario,
         None => load_or_draw(&args.scenario, args.seed, &settings, color(common))?.scenario,

@@ -1,5 +1,6 @@
 //! The `KAFKA_*` variables of the services in a Compose file.
 
+pub use super::decode;
 use super::images::{Image, Maker};
 use super::{Found, Node, Properties, mounts, scalar, words};
 use broker_node::KafkaKey;
@@ -18,19 +19,40 @@ struct Variable<'a> {
     is_read: bool,
 }
 
+/// Parses a Compose file.
+///
+/// # Errors
+/// Why the bytes are not such a file.
+pub fn document(bytes: &[u8]) -> Result<Value, String> {
+    let text = decode(bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\u{a0}', " ");
+    match <[Value; 1]>::try_from(super::yaml::documents(&text)?) {
+        Ok([document]) if document["services"].is_object() => Ok(document),
+        _ => Err("expected one YAML document with the table `services`".to_owned()),
+    }
+}
+
+/// The keys that the variables of a service are meant for. `None` if the service is no broker or controller.
+#[must_use]
+pub fn broker_settings(service: &Value) -> Option<Properties> {
+    let image = Image::named(service["image"].as_str().unwrap_or_default());
+    let meant = variables(&service["environment"], &image).into_iter().map(|one| (one.key, one.value)).collect();
+    let needs_no_variables = elsewhere(service).is_some() || image.maker != Maker::Unknown;
+    is_node(service, &meant, needs_no_variables).then_some(meant)
+}
+
+/// The key that leads to more settings of a service.
+fn elsewhere(service: &Value) -> Option<&'static str> {
+    ["env_file", "extends"].into_iter().find(|key| !service[key].is_null())
+}
+
 pub(super) fn read(documents: &[Value]) -> Result<Found, String> {
     let mut found = Found { may_be_empty: true, ..Found::default() };
     for (name, service) in documents.iter().filter_map(|one| one["services"].as_object()).flatten() {
         let name = words::shortened(name);
         let image = Image::named(service["image"].as_str().unwrap_or_default());
         let variables = variables(&service["environment"], &image);
-        let meant = variables.iter().map(|variable| (variable.key.clone(), variable.value.clone())).collect();
-        let elsewhere = ["env_file", "extends"].into_iter().find(|key| !service[key].is_null());
-        if !is_node(service, &meant, elsewhere.is_some() || image.maker != Maker::Unknown) {
-            continue;
-        }
-
-        if let Some(key) = elsewhere {
+        let Some(meant) = broker_settings(service) else { continue };
+        if let Some(key) = elsewhere(service) {
             return Err(format!(
                 "service {name} has more settings behind `{key}`; use the output of `docker compose config`"
             ));

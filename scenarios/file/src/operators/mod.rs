@@ -1,6 +1,6 @@
 //! The files in which operators keep the settings of brokers. Any value can be a secret, so no message here has one.
 
-mod compose;
+pub mod compose;
 mod images;
 mod listings;
 mod mounts;
@@ -122,9 +122,9 @@ fn read(bytes: &[u8]) -> Result<Found, String> {
     let found = match other_format(&text) {
         _ if listings::is_log(&text) => listings::logged(&text),
         _ if listings::is_description(&text) => listings::described(&text)?,
-        Some("YAML" | "JSON") => yaml::read(&text)?,
+        Some("YAML" | "JSON") => read_yaml(&text)?,
         _ if text.lines().any(|line| line.starts_with("services:") || line.starts_with("apiVersion:")) => {
-            yaml::read(&text)?
+            read_yaml(&text)?
         }
         _ => Found { nodes: vec![Node::new(String::new(), super::read_properties(bytes)?)], ..Found::default() },
     };
@@ -134,8 +134,17 @@ fn read(bytes: &[u8]) -> Result<Found, String> {
     Ok(found)
 }
 
+fn read_yaml(text: &str) -> Result<Found, String> {
+    let documents = yaml::documents(text)?;
+    if documents.iter().any(|document| document["services"].is_object()) {
+        return compose::read(&documents);
+    }
+    strimzi::read(&documents)
+}
+
 /// PowerShell saves the output of a command as UTF-16.
-fn decode(bytes: &[u8]) -> String {
+#[must_use]
+pub fn decode(bytes: &[u8]) -> String {
     let unit = match bytes {
         [0xff, 0xfe, ..] => u16::from_le_bytes,
         [0xfe, 0xff, ..] => u16::from_be_bytes,

@@ -1,6 +1,5 @@
 //! YAML and JSON, within bounds.
 
-use super::{Found, compose, strimzi};
 use serde_json::Value;
 
 const MAX_ALIASES: usize = 1000;
@@ -9,7 +8,7 @@ const MAX_VALUES: usize = 200_000;
 const MAX_TEXT_BYTES: usize = 8 << 20;
 const MAX_DEPTH: usize = 64;
 
-pub(super) fn read(text: &str) -> Result<Found, String> {
+pub(super) fn documents(text: &str) -> Result<Vec<Value>, String> {
     let options = serde_saphyr::options! {
         budget: serde_saphyr::budget! {
             max_aliases: MAX_ALIASES,
@@ -22,13 +21,7 @@ pub(super) fn read(text: &str) -> Result<Found, String> {
         strict_booleans: true,
         with_snippet: false,
     };
-    let documents: Vec<Value> =
-        serde_saphyr::from_str_multiple_with_options(text, options).map_err(|error| explain(&error, text))?;
-
-    if documents.iter().any(|document| document["services"].is_object()) {
-        return compose::read(&documents);
-    }
-    strimzi::read(&documents)
+    serde_saphyr::from_str_multiple_with_options(text, options).map_err(|error| explain(&error, text))
 }
 
 /// The library's message can quote the file.

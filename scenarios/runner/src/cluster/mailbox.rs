@@ -42,6 +42,8 @@ pub enum Order {
     Resume,
     /// Only for guests: the host loses its power.
     PowerOff,
+    /// Like `Terminate`, but the next start is a new container.
+    Replace(Duration),
 }
 
 /// What a fault does to outside clients.

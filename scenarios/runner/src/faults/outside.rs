@@ -41,6 +41,9 @@ impl Faults<'_> {
             Action::RestartCommand(fault) => {
                 stop(Order::Terminate(fault.grace.map_or(GRACE, |grace| grace.0)), Some(step.lasts.unwrap_or_default()))
             }
+            Action::ReplaceCommand(fault) => {
+                stop(Order::Replace(fault.grace.map_or(GRACE, |grace| grace.0)), Some(step.lasts.unwrap_or_default()))
+            }
             Action::SlowCommand(fault) => {
                 let [timers, stalls] =
                     [fault.timers, fault.stalls].map(|most| most.map_or(Duration::ZERO, |most| most.0));

@@ -144,8 +144,8 @@ impl Folders {
             Change::Attribute { inode, .. } if self.inodes.contains_key(&inode) => {
                 return Err(ErrorKind::Unsupported.into());
             }
-            Change::Number { .. } | Change::Attribute { .. } | Change::NoAttribute { .. } => {}
             Change::Move { from, to } => self.rename(&path_from(from), &path_from(to)).await?,
+            _ => {}
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use super::journal::{self, FOLDER, JOURNAL};
 use super::{DiskContent, changes};
 use crate::paths::path_from;
-use crate::protocol::Change;
+use crate::protocol::{Change, is_replaced};
 use crate::real_files::FileStatus;
 use broker_types::lean::LeanMap;
 use bytes::Bytes;
@@ -37,7 +37,10 @@ pub fn written_files(disk: DiskContent) -> Vec<(PathBuf, u32, Bytes)> {
                     names.insert(path_from([&to, &path.as_os_str().as_encoded_bytes()[from.len()..]].concat()), inode);
                 }
             }
-            Change::Number { .. } | Change::Attribute { .. } | Change::NoAttribute { .. } => {}
+            Change::Replace { root, volumes } => {
+                names.retain(|path, _| !is_replaced(path.as_os_str().as_encoded_bytes(), &root, &volumes));
+            }
+            _ => {}
         }
     }
 

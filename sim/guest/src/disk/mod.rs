@@ -6,7 +6,7 @@ mod journal;
 mod listing;
 mod open_files;
 
-pub use joining::{DiskContent, join_disks};
+pub use joining::{DiskContent, GuestDisk, join_disks, join_guests};
 pub use listing::written_files;
 pub(crate) use open_files::OpenFiles;
 
@@ -50,6 +50,18 @@ impl Files {
             _ => Store::Folders(Folders::open(env, folders, &open, setup).await?),
         };
         Ok(Files { env: env.clone(), store, open, pending: Vec::new() })
+    }
+
+    /// Durably drops all changes outside these folders. Returns the message that tells the guest.
+    pub(crate) async fn replace_container(&mut self, volumes: &[PathBuf]) -> io::Result<Setup> {
+        let volumes = volumes.iter().map(crate::paths::bytes).collect::<Vec<_>>().join(&0);
+        let mut records = Vec::new();
+        Change::Replace { root: Vec::new(), volumes }.put(&mut records);
+        self.work(DiskWork::Journal { records: records.clone() }, u64::MAX).await?;
+        self.start_sync(0).await?;
+        // The note has the modes and the times of the old container's files.
+        self.env.machine().into_iter().for_each(|machine| drop(machine.swap_note(Default::default())));
+        Ok(Setup::Journal { records })
     }
 
     /// The whole guest waits for this, so it begins no work on a disk that hangs.

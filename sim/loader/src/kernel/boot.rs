@@ -9,8 +9,13 @@ const LAST_CONTINUED_ID: Id = 1 << 21;
 #[derive(Default)]
 pub(crate) struct Command {
     arguments: Vec<Vec<u8>>,
-    variables: Vec<Vec<u8>>,
+    pub(crate) variables: Vec<Vec<u8>>,
     pub(crate) folder: Vec<u8>,
+    credentials: Credentials,
+    /// New files have owners, and the world's signals reach only the first process.
+    pub(crate) is_container: bool,
+    /// The first process has the id 1.
+    pub(crate) is_init: bool,
 }
 
 impl Kernel {
@@ -19,7 +24,7 @@ impl Kernel {
         self.tree.contents.create_store();
         self.tree.give_system_files();
 
-        let mut command = Command::default();
+        let mut command = Command { credentials: Credentials::of_guest(), ..Command::default() };
         let parts = core::iter::repeat_with(|| questions::ask(Question::Setup));
         for message in parts.take_while(|part| !part.is_empty()).flatten() {
             match message {
@@ -32,6 +37,13 @@ impl Kernel {
                 Setup::Variable { text } => command.variables.push(text),
                 Setup::WorkingFolder { path } => command.folder = path,
                 Setup::ReportsCalls => self.link.reports_calls = true,
+                Setup::Container { user, group, groups, is_init } => {
+                    let groups = groups.as_chunks().0.iter().copied().map(u32::from_le_bytes).collect();
+                    command.credentials = Credentials::of_container(Owner { user, group }, groups);
+                    (command.is_container, command.is_init) = (true, is_init);
+                }
+                // Each start of a container has new ids and new shared memory.
+                Setup::LastId { .. } | Setup::InMemory { .. } if command.is_container => {}
                 Setup::LastId { id } => self.last_id = self.last_id.max(id % LAST_CONTINUED_ID),
                 files => self.tree.restore(files),
             }
@@ -42,60 +54,67 @@ impl Kernel {
     }
 
     pub(crate) fn set_up(&mut self, context: Context) {
-        let Command { arguments, variables, folder } = self.furnish(false);
+        self.command = self.furnish(false);
+        let arguments = core::mem::take(&mut self.command.arguments);
+        let variables = &self.command.variables;
         self.scheduler.prints_calls = variables.iter().any(|variable| variable == b"SIM_GUEST_CALLS=1");
 
-        self.add_process(FIRST_PROCESS, folder, context);
-        if let Err(cause) = self.start_command(&arguments, &variables) {
+        self.last_id = self.last_id.max(FIRST_PROCESS);
+        self.add_process(self.first_process(), context);
+        if let Err(Some(cause)) = self.start_command(&arguments) {
             self.last_turn(Ending::CannotStart { cause: cause.into_bytes() });
         }
     }
 
     /// Adds a process whose parent is outside, and makes it the current one. It has no program yet.
-    pub(crate) fn add_process(&mut self, id: Id, folder: Vec<u8>, context: Context) {
+    pub(crate) fn add_process(&mut self, id: Id, context: Context) {
         (self.current, self.last_id) = (id, self.last_id.max(id));
         let process = Process {
-            parent: INIT,
+            parent: self.outside(),
             group: id,
             session: INIT,
-            memory_of: FIRST_PROCESS,
+            memory_of: self.first_process(),
             umask: 0o022,
-            folder,
+            folder: self.command.folder.clone(),
             started: clock::now(),
             ..Process::default()
         };
         self.processes.insert(id, process);
-        self.threads.insert(id, Thread { process: id, context, ..Thread::default() });
+        let credentials = self.command.credentials.clone();
+        self.threads.insert(id, Thread { process: id, context, credentials, ..Thread::default() });
         for (device, flags) in [(Device::Null, O_RDONLY), (Device::Output, O_WRONLY), (Device::Output, O_WRONLY)] {
             self.install(Kind::Device(device), flags).expect("no descriptor is free");
         }
     }
 
-    /// Searches `PATH` as `execvp` does.
-    fn start_command(&mut self, arguments: &[Vec<u8>], variables: &[Vec<u8>]) -> Result<(), String> {
-        let name = arguments.first().filter(|name| !name.is_empty()).ok_or("the command is empty")?;
+    /// Searches `PATH` as `execvp` does. The error is the cause, or `None` if the call waits and will be tried again.
+    pub(crate) fn start_command(&mut self, arguments: &[Vec<u8>]) -> Result<(), Option<String>> {
+        let variables = self.command.variables.clone();
+        let name = arguments.first().filter(|name| !name.is_empty()).ok_or(String::from("the command is empty"))?;
         let search = variables.iter().find_map(|variable| variable.strip_prefix(b"PATH=")).unwrap_or(b"/bin:/usr/bin");
         let has_slash = name.contains(&b'/');
         let mut cause = String::from(if has_slash { "there is no such file" } else { "it is in no folder of PATH" });
         for folder in if has_slash { &b""[..] } else { search }.split(|byte| *byte == b':') {
             let path = if folder.is_empty() { name.clone() } else { [folder, b"/", name].concat() };
-            let Err((errno, file)) = self.execute(&path, arguments.to_vec(), variables) else { return Ok(()) };
+            let Err((errno, file)) = self.execute(&path, arguments.to_vec(), &variables) else { return Ok(()) };
             let subject = if file == path {
                 "it".into()
             } else {
                 format!("its interpreter {:?}", String::from_utf8_lossy(&file))
             };
-            match errno {
-                ENOENT | ENOTDIR if file == path => {}
-                EACCES => cause = format!("{subject} is not an executable file"),
-                ENOENT => return Err(format!("{subject} does not exist")),
-                ENOEXEC => {
-                    return Err(format!("{subject} is neither a program for Linux on x86-64 nor a script with #!"));
+            return Err(Some(match errno {
+                BLOCKED => return Err(None),
+                ENOENT | ENOTDIR if file == path => continue,
+                EACCES => {
+                    cause = format!("{subject} is not an executable file");
+                    continue;
                 }
-                ELOOP => return Err("it has too many levels of links or interpreters".into()),
-                Errno(errno) => return Err(format!("loading it failed with error {errno}")),
-            }
+                ENOENT => format!("{subject} does not exist"),
+                ENOEXEC => format!("{subject} is neither a program for Linux on x86-64 nor a script with #!"),
+                ELOOP => "it has too many levels of links or interpreters".into(),
+                Errno(errno) => format!("loading it failed with error {errno}"),
+            }));
         }
-        Err(cause)
+        Err(Some(cause))
     }
 }

@@ -1,14 +1,13 @@
 //! The table of system calls. docs/SYSTEM-CALLS.md is made from it.
 
 use super::access::Access;
-use super::files::status;
-use super::identity::{capabilities, keep_user, report_groups, report_users};
 use super::memory::mappings::mincore;
 use super::table::Support::{Absent, Forbidden, Full, Hint, Partial, Refused};
 use super::table::{Argument, Outcome, Row, table};
 use super::tasks::controls::{memory_barrier, priorities};
 use super::tasks::threads::VFORK;
 use super::time::{after_milliseconds, seconds, time_of_day};
+use super::users::Whose::{Group, User};
 use crate::kernel::prelude::*;
 
 table! {
@@ -103,23 +102,24 @@ table! {
 
     // The user and the machine
     Full => {
-        __NR_getuid() => USER,
-        __NR_geteuid() => USER,
-        __NR_getgid() => USER,
-        __NR_getegid() => USER,
-        __NR_setfsuid() => USER,
-        __NR_setfsgid() => USER,
-        __NR_getresuid(real, effective, saved) => report_users([real, effective, saved]),
-        __NR_getresgid(real, effective, saved) => report_users([real, effective, saved]),
-        __NR_getgroups(room, to) => report_groups(room, to),
-        __NR_setuid(id) => keep_user(&[id]),
-        __NR_setgid(id) => keep_user(&[id]),
-        __NR_setreuid(real, effective) => keep_user(&[real, effective]),
-        __NR_setregid(real, effective) => keep_user(&[real, effective]),
-        __NR_setresuid(real, effective, saved) => keep_user(&[real, effective, saved]),
-        __NR_setresgid(real, effective, saved) => keep_user(&[real, effective, saved]),
-        __NR_capget(version, sets) => capabilities(version, sets, false),
-        __NR_capset(version, sets) => capabilities(version, sets, true),
+        __NR_getuid() => k.credentials().user.real,
+        __NR_geteuid() => k.credentials().user.effective,
+        __NR_getgid() => k.credentials().group.real,
+        __NR_getegid() => k.credentials().group.effective,
+        __NR_setfsuid(id) => k.set_id_for_files(User, id),
+        __NR_setfsgid(id) => k.set_id_for_files(Group, id),
+        __NR_getresuid(real, effective, saved) => k.report_ids(User, [real, effective, saved]),
+        __NR_getresgid(real, effective, saved) => k.report_ids(Group, [real, effective, saved]),
+        __NR_getgroups(room, to) => k.report_groups(room, to),
+        __NR_setgroups(count, from) => k.set_groups(count, from),
+        __NR_setuid(id) => k.set_id(User, id),
+        __NR_setgid(id) => k.set_id(Group, id),
+        __NR_setreuid(real, effective) => k.set_two_ids(User, real, effective),
+        __NR_setregid(real, effective) => k.set_two_ids(Group, real, effective),
+        __NR_setresuid(real, effective, saved) => k.set_ids(User, [real, effective, saved]),
+        __NR_setresgid(real, effective, saved) => k.set_ids(Group, [real, effective, saved]),
+        __NR_capget(version, sets) => k.report_capabilities(version, sets),
+        __NR_capset(version, sets) => k.set_capabilities(version, sets),
         __NR_umask(mask: u32) => core::mem::replace(&mut k.process().umask, mask & 0o777),
         __NR_uname(to) => k.uname(to),
         __NR_sysinfo(to) => k.sysinfo(to),
@@ -323,12 +323,12 @@ table! {
             k.change_times(Place::here(path), times, 0)
         },
     }
-    Partial("Each file belongs to the program's user. A folder has one link, and so has a real file. \
+    Partial("Outside an image, each file belongs to the program's user. A folder has one link, and so has a real file. \
              A real folder has a fixed time until the program changes it. Only reads of the program's own files set the time of access.") => {
-        __NR_stat(path, to) => status::report(k.named(path)?, to),
-        __NR_lstat(path, to) => status::report(k.link_named(path)?, to),
-        __NR_fstat(fd, to) => status::report(k.opened(fd)?, to),
-        __NR_newfstatat(fd, path, to, flags) => status::report(k.existing(Place::at(fd, path), flags)?, to),
+        __NR_stat(path, to) => k.named(path).and_then(|file| k.report_status(file, to)),
+        __NR_lstat(path, to) => k.link_named(path).and_then(|file| k.report_status(file, to)),
+        __NR_fstat(fd, to) => k.opened(fd).and_then(|file| k.report_status(file, to)),
+        __NR_newfstatat(fd, path, to, flags) => k.existing(Place::at(fd, path), flags).and_then(|file| k.report_status(file, to)),
         __NR_statx(fd, path, flags, _wanted: u32, to) => k.statx(Place::at(fd, path), flags, to),
     }
     Partial("Moving a real folder is refused with `EXDEV`, as in a container.") => {
@@ -370,7 +370,7 @@ table! {
         __NR_futex_waitv
     }
     Forbidden => {
-        __NR_syslog __NR_setgroups __NR_vhangup __NR_pivot_root __NR_chroot __NR_acct __NR_settimeofday __NR_mount
+        __NR_syslog __NR_vhangup __NR_pivot_root __NR_chroot __NR_acct __NR_settimeofday __NR_mount
         __NR_umount2 __NR_swapon __NR_swapoff __NR_reboot __NR_sethostname __NR_setdomainname __NR_iopl __NR_ioperm
         __NR_init_module __NR_delete_module __NR_clock_settime __NR_kexec_load __NR_fanotify_init __NR_open_by_handle_at
         __NR_setns __NR_finit_module __NR_kexec_file_load __NR_move_mount __NR_fsopen __NR_fsmount __NR_fspick

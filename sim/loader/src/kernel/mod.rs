@@ -28,6 +28,7 @@ mod thaw;
 mod time;
 mod timers;
 mod transfer;
+mod users;
 mod waits;
 mod watchdog;
 mod world;
@@ -68,6 +69,8 @@ pub(crate) struct Kernel {
     watchdog: watchdog::Watchdog,
     /// By the id of their shell.
     visitors: BTreeMap<Id, tasks::visitors::Visitor>,
+    /// What its first process was started with. Visitors get the same.
+    command: boot::Command,
     /// Of all its random streams.
     seed: u64,
     host_name: Vec<u8>,
@@ -82,6 +85,16 @@ impl Kernel {
 
     fn process_id(&self) -> Id {
         self.threads[&self.current].process
+    }
+
+    /// The id of the process with which the guest ends.
+    fn first_process(&self) -> Id {
+        if self.command.is_init { INIT } else { FIRST_PROCESS }
+    }
+
+    /// The parent of the first process.
+    fn outside(&self) -> Id {
+        when(!self.command.is_init, INIT)
     }
 
     fn process(&mut self) -> &mut Process {
@@ -131,12 +144,16 @@ impl System for Kernel {
     }
 
     fn next(&mut self, real: Id) -> Next<'_> {
+        // The first real process has its number before the guest's first process has its id.
+        let first = self.first_process();
+        let number_of = |id: Id| if id == first { FIRST_PROCESS } else { id };
+        let real = if real == FIRST_PROCESS { first } else { real };
         loop {
             if let Some(child) = self.unborn.pop() {
                 return Next::Fork(child);
             }
             if self.ending.is_some() {
-                return Next::Pass { to: self.go_on_ending(real), has_ended: false };
+                return Next::Pass { to: number_of(self.go_on_ending(real)), has_ended: false };
             }
             if self.current == 0 {
                 self.pick();
@@ -149,7 +166,7 @@ impl System for Kernel {
             let (owner, is_stale) = (process.memory_of, process.space.has_stale_mappings);
             if owner != real {
                 let has_ended = self.processes.get(&real).is_none_or(|process| process.status.is_some());
-                return Next::Pass { to: owner, has_ended };
+                return Next::Pass { to: number_of(owner), has_ended };
             }
             if is_stale {
                 self.refresh_mappings();

@@ -11,6 +11,7 @@ pub(crate) use super::state::*;
 pub(crate) use super::streams::{Purpose, Streams};
 pub(crate) use super::time::{Span, after};
 pub(crate) use super::transfer::Buffers;
+pub(crate) use super::users::{Credentials, Owner};
 pub(crate) use crate::abi::*;
 pub(crate) use crate::protocol::*;
 pub(crate) use crate::real::layouts::{bytes_of, from_bytes, zeroed};

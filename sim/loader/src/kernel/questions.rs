@@ -23,10 +23,13 @@ fn replies(question: Question) -> Answer<Vec<Reply>> {
     if let [Reply::Failed { errno }] = replies[..] { Err(Errno(errno.into())) } else { Ok(replies) }
 }
 
-/// The mode, the size and the time of a real name.
-pub(crate) fn status(path: &[u8]) -> Answer<(u32, u64, i64)> {
-    match replies(Question::Status { path: path.to_vec() })?.pop() {
-        Some(Reply::Status { mode, size, modified, .. }) => Ok((mode, size, modified)),
+/// The mode, the size, the time and the owner of a real name.
+pub(crate) fn status(path: &[u8]) -> Answer<(u32, u64, i64, Option<Owner>)> {
+    match replies(Question::Status { path: path.to_vec() })?[..] {
+        [Reply::Status { mode, size, modified, .. }] => Ok((mode, size, modified, None)),
+        [Reply::Owner { user, group }, Reply::Status { mode, size, modified, .. }] => {
+            Ok((mode, size, modified, Some(Owner { user, group })))
+        }
         _ => Err(EINVAL),
     }
 }

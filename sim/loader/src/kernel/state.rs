@@ -9,8 +9,9 @@ use crate::real::Context;
 /// Identifies a process, a thread or an object.
 pub(crate) type Id = u32;
 
-/// The parent of the first process and of orphans. It is outside the guest.
+/// The parent of orphans. In a container it is the first process, and otherwise it is outside the guest.
 pub(crate) const INIT: Id = 1;
+/// No other process has this id or a lower one.
 pub(crate) const FIRST_PROCESS: Id = 100;
 pub(crate) const STACK_TOP: u64 = 0x2ff0_0000_0000;
 pub(crate) const STACK_SIZE: u64 = 8 << 20;
@@ -110,6 +111,7 @@ pub(crate) struct Thread {
     /// The address of its list of robust futexes.
     pub(crate) robust_list: u64,
     pub(crate) name: Vec<u8>,
+    pub(crate) credentials: Credentials,
     /// What `prctl` has set, by the request that sets it.
     pub(crate) controls: BTreeMap<u32, u64>,
     pub(crate) nice: i32,
@@ -154,6 +156,8 @@ pub(crate) struct Process {
     pub(crate) session: Id,
     /// Set at its end, as `wait4` returns it.
     pub(crate) status: Option<u32>,
+    /// Its real user at its end.
+    pub(crate) user: u32,
     /// What its parent gets at its end.
     pub(crate) exit_signal: u32,
     pub(crate) has_executed: bool,

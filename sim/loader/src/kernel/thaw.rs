@@ -23,7 +23,8 @@ impl Kernel {
             }
         }
 
-        self.process().folder = self.furnish(true).folder;
+        self.command.folder = self.furnish(true).folder;
+        self.process().folder = self.command.folder.clone();
         if let Some(cause) = missing {
             self.last_turn(Ending::CannotStart { cause: cause.into_bytes() });
         }

@@ -169,9 +169,10 @@ impl Kernel {
                     self.wake_all(&Wait::Orders);
                 }
                 ToGuest::Freeze => self.link.is_freezing = true,
+                ToGuest::Signal { signal } if self.command.is_container => self.signal_first(signal.into()),
                 ToGuest::Signal { signal } => self.signal_all(signal.into()),
                 ToGuest::SignalHandlers { signal } => self.signal_handlers(signal.into()),
-                ToGuest::Visitor { number, line, folder } => self.admit_visitor(number, line, folder),
+                ToGuest::Visitor { number, arguments } => self.admit_visitor(number, arguments),
                 ToGuest::Kill => self.end(Ending::Signaled { signal: SIGKILL as u8 }),
                 ToGuest::Incoming { id, port, address, peer_port } => self.incoming(id, port, (address, peer_port)),
                 ToGuest::Connected { id }

@@ -228,6 +228,13 @@ impl Driver<'_> {
                     self.note(instance, &format!("listens on port {port}"), true);
                 }
             }
+            Arrival::Health(instance, result) => {
+                let is_healthy = result.is_ok();
+                commands.health_checked(instance, result);
+                if is_healthy {
+                    self.note(instance, "passes its health check", true);
+                }
+            }
             Arrival::Exited(instance, exit) => self.exited(instance, exit),
             // No program starts from a disk that fails, and its supervisor tries again.
             Arrival::Failed(instance, Failure::Disk(_)) if self.application.members[instance].role == Role::Service => {

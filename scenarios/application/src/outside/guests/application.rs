@@ -38,10 +38,20 @@ pub struct CommandOptions {
     pub users: Vec<String>,
     /// The arguments that describe the copies.
     pub copy_flags: Vec<String>,
-    /// `--system` and `--check`. From a folder, they are only ever printed.
+    /// `--system` or `--compose`, and `--check`. From a folder, they are only ever printed.
     pub system: Option<String>,
     pub check: Option<String>,
     pub date: Date,
+    pub containers: ContainerFlags,
+}
+
+/// The flags about containers. From a folder, they are only ever printed.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ContainerFlags {
+    /// The file of the system is that of `--compose`.
+    pub is_compose: bool,
+    pub images: Vec<String>,
+    pub services: Vec<String>,
 }
 
 /// It has no `Debug`, because of its passwords.
@@ -51,8 +61,9 @@ pub struct Application {
     pub command: Vec<String>,
     /// Only ever from the command line, or from the file that it names. The check is the last one.
     pub members: Vec<Member>,
-    /// The file of `--system`.
+    /// The file of `--system` or `--compose`.
     pub system: Option<PathBuf>,
+    pub compose: super::Compose,
     /// Where [`Application::set_up`] has left its result.
     pub prepared: Option<PathBuf>,
     pub environment: Vec<(OsString, OsString)>,
@@ -127,17 +138,25 @@ impl CommandOptions {
             system,
             check,
             date,
+            containers: ContainerFlags::default(),
         })
     }
 
     /// The end of a line for a shell, with all that no folder supplies: ` --user ann:PASSWORD -- python billing.py`.
     pub fn typed(&self, command: &[String]) -> String {
         let users = self.users.iter().map(|name| format!(" --user {}", quote(&format!("{name}:PASSWORD"))));
-        let programs =
-            [("--system", &self.system), ("--check", &self.check)].into_iter().filter_map(|(flag, value)| {
-                let value = value.as_ref()?;
-                Some(format!(" {flag}{}{}", if value.starts_with('-') { '=' } else { ' ' }, quote(value)))
-            });
+        let ContainerFlags { is_compose, images, services } = &self.containers;
+        let programs = [
+            (if *is_compose { "--compose" } else { "--system" }, self.system.as_slice()),
+            ("--service", services),
+            ("--images", images),
+            ("--check", self.check.as_slice()),
+        ];
+        let programs = programs.into_iter().flat_map(|(flag, values)| {
+            values
+                .iter()
+                .map(move |value| format!(" {flag}{}{}", if value.starts_with('-') { '=' } else { ' ' }, quote(value)))
+        });
         let dashes = command.first().map(|_| " --".to_owned());
         users.chain(programs).chain(dashes).chain(command.iter().map(|word| format!(" {}", quote(word)))).collect()
     }
@@ -187,7 +206,8 @@ impl Application {
     /// Gives a scenario the topics and the settings that the command needs.
     pub fn add_defaults(&self, scenario: &mut Scenario) {
         let CommandOptions { topics, goal, max_bytes, date, .. } = &self.options;
-        add_defaults(scenario, topics, goal, *max_bytes);
+        // The partitions of `--topic` replace those of the Compose file.
+        add_defaults(scenario, &[&self.compose.topics[..], topics].concat(), goal, *max_bytes);
         extend_retention(scenario, goal, date.millis);
     }
 }

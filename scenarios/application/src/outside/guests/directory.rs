@@ -20,6 +20,10 @@ pub(super) fn fixed_address(host: &str) -> Option<Ipv4Addr> {
     if host == "localhost" { Some(Ipv4Addr::LOCALHOST) } else { host.parse().ok() }
 }
 
+/// The name and the address under which a container reaches the published ports.
+pub(super) const HOST_NAME: &str = "host.docker.internal";
+const HOST: Ipv4Addr = Ipv4Addr::new(10, 98, 0, 1);
+
 impl Directory {
     pub(super) fn new(members: &[Member], addresses: Vec<Ipv4Addr>) -> Self {
         Directory {
@@ -48,48 +52,70 @@ impl Directory {
         let all = &self.members[own].brokers;
         all.iter().map(|(host, port)| {
             let first = all.iter().take_while(|(other, _)| other != host).count();
-            (host, SocketAddrV4::new(fixed_address(host).unwrap_or(Ipv4Addr::new(10, 97, 0, first as u8 + 1)), *port))
+            let drawn = if host == HOST_NAME { HOST } else { Ipv4Addr::new(10, 97, 0, first as u8 + 1) };
+            (host, SocketAddrV4::new(fixed_address(host).unwrap_or(drawn), *port))
         })
     }
 
     /// The other names in a member's `/etc/hosts`.
     pub(super) fn names(&self, own: usize) -> Vec<(String, Ipv4Addr)> {
-        let hosts = (0..self.members.len())
-            .filter(|index| *index != own)
-            .map(|index| (&self.members[index].name, self.addresses[index]));
+        let mut all = LeanSet::new();
+        for (index, member) in self.members.iter().enumerate() {
+            let shared = self.shared_address(index);
+            all.extend((index != own).then(|| (member.name.clone(), self.addresses[index])));
+            let address = shared.map_or(self.addresses[index], |(_, address)| address);
+            let names = member.aliases.iter().chain(shared.map(|(name, _)| name));
+            all.extend(names.map(|name| (name.clone(), address)));
+            all.extend(member.container.as_ref().map(|_| (HOST_NAME.to_owned(), HOST)));
+        }
         let brokers = self.brokers(own).filter(|(host, _)| fixed_address(host).is_none());
-        let hosts = hosts.chain(brokers.map(|(host, address)| (host, *address.ip())));
-        let all: LeanSet<_> =
-            hosts.chain((0..self.members.len()).filter_map(|index| self.shared_address(index))).collect();
-        all.into_iter().map(|(name, address)| (name.clone(), address)).collect()
+        all.extend(brokers.map(|(host, address)| (host.clone(), *address.ip())));
+        all.into_iter().collect()
     }
 
-    /// The member that a connection leads to. The instances of a service that listen take turns.
-    pub(super) fn route(&self, from: usize, to: SocketAddrV4) -> Option<usize> {
-        let (client, port) = (&self.members[from], to.port());
-        let listens = |index: usize| self.listeners().contains(&(index, port));
-        let is_meant = |index: &usize| match &self.members[*index] {
-            _ if !to.ip().is_loopback() => {
-                self.addresses[*index] == *to.ip()
-                    || self.shared_address(*index).is_some_and(|shared| shared.1 == *to.ip())
+    /// The port of a member that a connection to the loopback interface, or to a container's host, leads to.
+    fn published_port(&self, client: &Member, index: usize, to: SocketAddrV4) -> Option<u16> {
+        let (server, port) = (&self.members[index], to.port());
+        let is_isolated = client.container.as_ref().is_some_and(|own| own.is_of_compose && !own.is_on_host);
+        match server {
+            _ if to.ip().is_loopback()
+                && (is_isolated || server.service.is_some() && server.service == client.service) =>
+            {
+                None
             }
             // In real time, the check shares a machine with the command.
-            Member { role: Role::Command, number: 1, .. } => client.role == Role::Check && listens(*index),
-            server => server.port == Some(port) && server.service != client.service,
+            Member { role: Role::Command, number: 1, .. } if client.role == Role::Check => {
+                self.listeners().contains(&(index, port)).then_some(port)
+            }
+            Member { container: Some(container), .. } if container.is_on_host => {
+                self.listeners().contains(&(index, port)).then_some(port)
+            }
+            _ => server.published.iter().find(|(published, _)| *published == port).map(|(_, own)| *own),
+        }
+    }
+
+    /// The member and the port that a connection leads to. The instances of a service that listen take turns.
+    pub(super) fn route(&self, from: usize, to: SocketAddrV4) -> Option<(usize, u16)> {
+        let port_of = |index: usize| match *to.ip() {
+            address if address.is_loopback() || address == HOST => self.published_port(&self.members[from], index, to),
+            address if self.shared_address(index).is_some_and(|shared| shared.1 == address) => Some(to.port()),
+            address => (self.addresses[index] == address).then_some(to.port()),
         };
 
         let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        let chosen =
-            (0..self.members.len()).filter(is_meant).min_by_key(|index| (!listens(*index), connections[*index]))?;
-        connections[chosen] = connections.iter().max().map_or(1, |last| last + 1);
+        let meant = (0..self.members.len()).filter_map(|index| Some((index, port_of(index)?)));
+        let chosen = meant.min_by_key(|server| (!self.listeners().contains(server), connections[server.0]))?;
+        connections[chosen.0] = connections.iter().max().map_or(1, |last| last + 1);
         Some(chosen)
     }
 
-    /// Returns the member that has opened a connection. On the port of a service, it seems to come from the loopback interface,
+    /// Returns the member that has opened a connection. On the port of a service without a container, it seems to come from the loopback interface,
     /// because the default settings of many servers accept no other.
     pub(super) fn admit(&self, own: usize, connection: &mut Connection) -> Option<usize> {
         let client = self.addresses.iter().position(|address| connection.peer.ip() == *address)?;
-        if self.members[own].port == Some(connection.local.port()) || self.members[client].role == Role::Check {
+        let is_local =
+            self.members[own].port == Some(connection.local.port()) || self.members[client].role == Role::Check;
+        if is_local && self.members[own].container.is_none() {
             connection.peer.set_ip(Ipv4Addr::LOCALHOST.into());
         }
         Some(client)

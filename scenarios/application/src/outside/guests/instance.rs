@@ -3,11 +3,12 @@
 use super::directory::Directory;
 use super::socket::Dial;
 use super::tap::Way;
-use super::{Mailbox, Role};
-use crate::outside::{MAX_CHECK_OUTPUT, Outside};
+use super::{Arrival, Mailbox, Role};
+use crate::outside::{Exit, MAX_CHECK_OUTPUT, Outside};
 use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::NodeId;
 use broker_types::lean::LeanMap;
+use scenarios_images::Root;
 use scenarios_runner::cluster::mailbox::{Interference, OUTSIDE_PORT};
 use scenarios_runner::cluster::node_name;
 use scenarios_runner::cluster::threads::AgentLink;
@@ -23,7 +24,6 @@ use std::task::{Context, Poll, Waker};
 const DIGEST: u16 = scenarios_runner::cluster::OBSERVATION + 2;
 
 pub(super) const SIGKILL: u8 = 9;
-pub(super) const SIGTERM: u8 = 15;
 
 /// The signal that a process has not got yet, and its task.
 #[derive(Clone, Default)]
@@ -40,10 +40,11 @@ impl Signals {
         state.1.take().into_iter().for_each(Waker::wake);
     }
 
-    pub(super) fn poll(&self, signal: u8, cx: &Context<'_>) -> Poll<u8> {
+    /// Takes SIGKILL, or else any other signal.
+    pub(super) fn poll(&self, is_kill: bool, cx: &Context<'_>) -> Poll<u8> {
         let mut state = self.lock();
         state.1 = Some(cx.waker().clone());
-        state.0.take_if(|pending| *pending == signal).map_or(Poll::Pending, Poll::Ready)
+        state.0.take_if(|pending| (*pending == SIGKILL) == is_kill).map_or(Poll::Pending, Poll::Ready)
     }
 }
 
@@ -53,6 +54,23 @@ pub(super) fn keep_end(kept: &mut Vec<u8>, bytes: &[u8], limit: usize) {
     if kept.len() > 2 * limit {
         kept.drain(..kept.len() - limit);
     }
+}
+
+pub(super) fn files_of(
+    root: Option<&Arc<Root>>,
+    machine: &scenarios_machine::Machine,
+) -> Arc<dyn sim_guest::RealFiles> {
+    match root {
+        Some(root) => root.clone(),
+        None => Arc::new(machine.clone()),
+    }
+}
+
+/// Gives a file that a container has read its path on this machine. The id of an image stands for all files in it, so only
+/// the library of a JVM is kept, by which runs recognize Java.
+pub(super) fn on_machine(root: Option<&Arc<Root>>, notice: Notice) -> Option<Notice> {
+    let (Some(root), Notice::Read(path)) = (root, &notice) else { return Some(notice) };
+    root.source_of(path).or(path.ends_with("libjvm.so").then(|| path.clone())).map(Notice::Read)
 }
 
 pub(super) struct Process {
@@ -69,6 +87,9 @@ pub(super) struct Process {
     pub(super) signals: Signals,
     pub(super) agent: AgentLink,
     pub(super) machine: scenarios_machine::Machine,
+    pub(super) root: Option<Arc<Root>>,
+    /// It is a new container, which has only the volumes of the last one.
+    pub(super) is_new: bool,
 }
 
 impl Process {
@@ -76,7 +97,7 @@ impl Process {
     pub(super) async fn run(mut self, program: Program) {
         let (env, signals) = (self.env.clone(), self.signals.clone());
         let mut guest = Box::pin(sim_guest::run(env, &program, &mut self));
-        let end = std::future::poll_fn(move |cx| match signals.poll(SIGKILL, cx) {
+        let end = std::future::poll_fn(move |cx| match signals.poll(true, cx) {
             Poll::Ready(signal) => Poll::Ready(End::Signaled(signal)),
             Poll::Pending => guest.as_mut().poll(cx),
         })
@@ -108,8 +129,8 @@ impl Process {
     }
 
     fn connect_to_member(&self, to: SocketAddrV4) -> Option<Completion<Connection>> {
-        let server = self.directory.route(self.instance, to)?;
-        let connecting = self.env.network().connect(&self.directory.members[server].name, to.port());
+        let (server, port) = self.directory.route(self.instance, to)?;
+        let connecting = self.env.network().connect(&self.directory.members[server].name, port);
         let Some(way) = self.way((self.instance, server), true) else { return Some(connecting) };
 
         let (guest, completion) = Completion::pending();
@@ -159,7 +180,23 @@ impl sim_guest::Host for Process {
     }
 
     fn real_files(&mut self) -> Arc<dyn sim_guest::RealFiles> {
-        Arc::new(self.machine.clone())
+        files_of(self.root.as_ref(), &self.machine)
+    }
+
+    fn container(&mut self) -> Option<sim_guest::Container> {
+        Some(self.directory.members[self.instance].container.as_ref()?.start(self.is_new))
+    }
+
+    fn health_checked(&mut self, end: Option<End>, output: &[u8]) {
+        let output = String::from_utf8_lossy(output);
+        let words = output.trim().lines().next_back().map(|line| format!(" ({line:.200})")).unwrap_or_default();
+        let result = match end {
+            Some(End::Exited(0)) => Ok(()),
+            Some(End::Exited(code)) => Err(format!("{}{words}", Exit::Code(code.into()).phrase())),
+            Some(_) => Err(format!("was killed{words}")),
+            None => Err(format!("timed out{words}")),
+        };
+        self.mailbox.post(|mail| mail.arrivals.push(Arrival::Health(self.instance, result)));
     }
 
     fn inspector(&mut self) -> Option<Box<dyn sim_guest::Inspector>> {
@@ -185,9 +222,11 @@ impl sim_guest::Host for Process {
     fn notice(&mut self, notice: Notice) {
         if let Notice::Listens(port) = notice {
             self.directory.listeners().insert((self.instance, port));
-            self.mailbox.post(|mail| mail.listeners.push((self.instance, port)));
+            self.mailbox.post(|mail| mail.arrivals.push(Arrival::Listens(self.instance, port)));
         }
-        self.outside.activity().notices.add(notice);
+        on_machine(self.root.as_ref(), notice)
+            .into_iter()
+            .for_each(|notice| self.outside.activity().notices.add(notice));
     }
 
     fn agent_orders(&mut self) -> Vec<u8> {
@@ -215,6 +254,6 @@ impl sim_guest::Host for Process {
     }
 
     fn poll_signal(&mut self, cx: &mut Context<'_>) -> Poll<u8> {
-        self.signals.poll(SIGTERM, cx)
+        self.signals.poll(false, cx)
     }
 }

@@ -5,9 +5,10 @@
 //! continues it from the guest's host, so that faults of that host hit it.
 
 mod application;
+mod compose;
 mod directory;
+mod images;
 mod instance;
-
 mod pipe;
 mod program;
 mod relay;
@@ -20,7 +21,10 @@ mod tls;
 pub use super::member::{Member, Role};
 pub(crate) use super::member::{READY_TIME, WARMING_UP, in_shell};
 use application::RUNS;
-pub use application::{Application, COMMAND_OPTIONS, CommandOptions};
+pub use application::{Application, COMMAND_OPTIONS, CommandOptions, ContainerFlags};
+pub use compose::{Compose, read_compose};
+pub(crate) use images::beside;
+pub use images::resolve_images;
 pub(crate) use program::AGENT;
 pub use program::read_disk;
 pub use system::{System, read_system};
@@ -36,7 +40,7 @@ use broker_types::lean::LeanMap;
 use broker_wire::Listener;
 use bytes::Bytes;
 use directory::Directory;
-use instance::{Process, SIGKILL, SIGTERM, Signals};
+use instance::{Process, SIGKILL, Signals};
 use setup::Prepared;
 use sim::{HostId, SimTime};
 use sim_guest::{End, Failure, Program};
@@ -71,6 +75,8 @@ pub(super) enum Arrival {
     },
     /// An instance listens on this port.
     Listens(usize, u16),
+    /// The health check of an instance has passed, or how it has failed.
+    Health(usize, Result<(), String>),
     Exited(usize, Exit),
     Failed(usize, Failure),
 }
@@ -79,7 +85,7 @@ pub(super) enum Arrival {
 #[derive(Default)]
 struct Mail {
     dials: Vec<Dial>,
-    listeners: Vec<(usize, u16)>,
+    arrivals: Vec<Arrival>,
     ends: Vec<(usize, End)>,
     bridge: Option<Waker>,
 }
@@ -103,7 +109,11 @@ impl Mailbox {
 struct Instance {
     host: HostId,
     program: Program,
+    /// The files of its container.
+    root: Option<Arc<scenarios_images::Root>>,
     has_started: bool,
+    /// Its next start is a new container.
+    is_replaced: bool,
     /// Of its process, while it has one.
     signals: Option<Signals>,
     /// When SIGKILL follows SIGTERM.
@@ -131,10 +141,9 @@ impl Guests {
         output.file = around.outside.activity().output.file.take();
         around.outside.activity().output = output;
 
-        let clash = members
-            .iter()
-            .enumerate()
-            .find_map(|(index, member)| Some((index, member.port.filter(|port| ports.contains(port))?)));
+        let clash = members.iter().enumerate().find_map(|(index, member)| {
+            Some((index, member.port.filter(|port| member.container.is_none() && ports.contains(port))?))
+        });
         if let Some((index, port)) = clash {
             return Err((index, format!("port {port} is used twice, also by a broker")));
         }
@@ -150,10 +159,12 @@ impl Guests {
         let directory = Directory::new(members, hosts.iter().map(|host| around.world.ip(*host)).collect());
         let instances = hosts.into_iter().enumerate().map(|(index, host)| {
             let program = program::program(application, (&directory, index), ports, listener);
-            Instance { host, program, has_started: false, signals: None, kill_at: None }
+            let agent = Vec::from_iter(application.has_agent.then_some(AGENT));
+            let root = members[index].root(&application.machine, &agent).map_err(|why| (index, why))?;
+            Ok(Instance { host, program, root, has_started: false, is_replaced: false, signals: None, kill_at: None })
         });
         Ok(Guests {
-            instances: instances.collect(),
+            instances: instances.collect::<Result<_, _>>()?,
             directory: Arc::new(directory),
             authenticator: Arc::new(authenticator),
             mailbox: Mailbox::default(),
@@ -189,8 +200,8 @@ impl Guests {
                 self.apply(around, index, Order::Kill, &mut arrivals);
             }
         }
-        let Mail { dials, listeners, ends, .. } = self.mailbox.take(cx);
-        arrivals.extend(listeners.into_iter().map(|(index, port)| Arrival::Listens(index, port)));
+        let Mail { dials, arrivals: posted, ends, .. } = self.mailbox.take(cx);
+        arrivals.extend(posted);
         for dial in dials {
             if self.sockets.len() < MAX_CONNECTIONS {
                 self.last_id += 1;
@@ -217,10 +228,14 @@ impl Guests {
             }
             Order::Pause => drop(world.pause(instance.host)),
             Order::Resume => drop(world.resume(instance.host)),
-            Order::Kill | Order::Terminate(_) => {
+            Order::Kill | Order::Terminate(_) | Order::Replace(_) => {
                 let Some(signals) = &instance.signals else { return };
-                signals.send(if order == Order::Kill { SIGKILL } else { SIGTERM });
-                instance.kill_at = if let Order::Terminate(grace) = order { Some(world.now() + grace) } else { None };
+                signals.send(if order == Order::Kill { SIGKILL } else { self.directory.members[index].stop_signal() });
+                instance.is_replaced |= matches!(order, Order::Replace(_));
+                instance.kill_at = match order {
+                    Order::Terminate(grace) | Order::Replace(grace) => Some(world.now() + grace),
+                    _ => None,
+                };
                 world.resume(instance.host);
             }
             Order::PowerOff => {
@@ -238,11 +253,12 @@ impl Guests {
             program::copy_for_check(
                 &around.world,
                 self.instances[index].host,
-                self.instances[..index].iter().map(|other| other.host),
+                self.instances[..index].iter().map(|other| (other.host, other.root.is_some())),
             );
         }
 
-        let (world, Instance { host, program, signals, .. }) = (&around.world, &mut self.instances[index]);
+        let (world, Instance { host, program, root, is_replaced, signals, .. }) =
+            (&around.world, &mut self.instances[index]);
         world.start(*host);
         // The last process may have ended just before a pause.
         world.resume(*host);
@@ -260,6 +276,8 @@ impl Guests {
             scene: around.scene.clone(),
             mailbox: self.mailbox.clone(),
             machine: self.machine.clone(),
+            root: root.clone(),
+            is_new: std::mem::take(is_replaced),
             agent: scenarios_runner::cluster::threads::AgentLink::new(
                 *host,
                 self.directory.members[index].name.clone(),

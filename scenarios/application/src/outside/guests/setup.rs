@@ -1,12 +1,14 @@
-//! Runs the `setup` of each service in a world of its own, and keeps the disks that result.
+//! Runs the `setup` of each service in a world of its own, and keeps the disks that result. A container with a volume has no
+//! `setup`, but it initializes that volume at its first start. So it runs there until it is ready.
 //!
 //! That world has a fixed seed and no Kafka. So a campaign needs it only once, and another process gets the same disks again.
 
 use super::directory::Directory;
-use super::instance::{SIGTERM, Signals};
+use super::instance::{Signals, files_of, on_machine};
 use super::program::{program, read_disk};
-use super::{Application, READY_TIME, WARMING_UP, system};
+use super::{Application, Member, READY_TIME, Role, WARMING_UP, system};
 use crate::outside::Exit;
+use crate::outside::container::Container;
 use crate::outside::notices::Notices;
 use broker_env::{Completion, Connection};
 use broker_types::lean::LeanMap;
@@ -43,6 +45,8 @@ pub(super) struct Prepared {
     pub(super) files: Vec<OsString>,
     pub(super) seen: scenarios_machine::Files,
     pub(super) has_forced_switch: bool,
+    /// The port on which each container has listened once it was initialized.
+    ports: Vec<(usize, u16)>,
     /// The index of a member whose setup has failed, and how.
     pub(super) failure: Option<(usize, String)>,
 }
@@ -62,22 +66,32 @@ impl Prepared {
     }
 }
 
+/// Whether a member looks like a database: it has a volume, and does not need Kafka.
+fn initializes_itself(member: &Member) -> bool {
+    let has_data = |one: &Container| one.is_of_compose && !one.volumes.is_empty() && !one.needs_kafka;
+    member.role == Role::Service && member.container.as_ref().is_some_and(has_data)
+}
+
 impl Application {
     /// Runs the setups, if there are any. One that fails makes each run inconclusive.
     ///
     /// # Errors
     /// The result could not be kept.
     pub fn set_up(&mut self, machine: &scenarios_machine::Machine) -> io::Result<()> {
-        if self.members.iter().all(|member| member.setup.is_none()) {
+        let has_setup = |member: &Member| member.setup.is_some() || initializes_itself(member);
+        if !self.members.iter().any(has_setup) {
             return Ok(());
         }
         let (mut config, application) =
             (sim::Config::default(), Application { machine: machine.fork(), ..self.clone() });
-        let longest = self.members.iter().map(|member| STOP_TIME + SETUP_TIME * u32::from(member.setup.is_some()));
+        let longest = self.members.iter().map(|member| STOP_TIME + SETUP_TIME * u32::from(has_setup(member)));
         config.clock.start.0 = self.options.date.of_setup(longest.sum());
         (config.poll_limit, config.time_limit) = (None, None);
         let outcome = sim::run(0_u64, config, |world| Arc::new(Site::new(world, application)).run());
         let prepared = outcome.finished().ok_or_else(|| io::Error::other("its simulation has stopped"))?;
+        for (index, port) in &prepared.ports {
+            self.members[*index].port = Some(*port);
+        }
 
         // Workers read the file through this process, and nothing is left of it after a kill.
         let mut file = sim_guest::memory_file()?;
@@ -94,6 +108,9 @@ struct State {
     assertion_bytes: usize,
     /// The members whose setup has ended.
     done: BTreeSet<usize>,
+    /// The containers whose health check has passed, and those that have tried to reach Kafka.
+    healthy: BTreeSet<usize>,
+    needy: BTreeSet<usize>,
     /// The processes that run, and how the last one of each member has ended.
     running: LeanMap<usize, Signals>,
     ends: LeanMap<usize, End>,
@@ -109,8 +126,7 @@ struct Site {
 
 impl Site {
     fn new(world: World, application: Application) -> Self {
-        let add =
-            |member: &super::Member| world.add_node(&member.name, Arc::new(|_, _| Box::pin(std::future::pending())));
+        let add = |member: &Member| world.add_node(&member.name, Arc::new(|_, _| Box::pin(std::future::pending())));
         let hosts: Vec<HostId> = application.members.iter().map(add).collect();
         let directory = Directory::new(&application.members, hosts.iter().map(|host| world.ip(*host)).collect());
         Site { world, hosts, application, directory, state: Mutex::default() }
@@ -124,6 +140,9 @@ impl Site {
         self.state().result.outputs.resize(self.hosts.len(), Vec::new());
         let order = system::starting_order(&self.application.members).unwrap_or_default();
         for &index in &order {
+            if initializes_itself(&self.application.members[index]) && !self.initialize(index).await {
+                continue;
+            }
             if let Err(how) = self.set_up(index).await {
                 self.state().result.failure = Some((index, how));
                 break;
@@ -132,7 +151,8 @@ impl Site {
         }
 
         for &index in order.iter().rev() {
-            self.state().running.get(&index).into_iter().for_each(|signals| signals.send(SIGTERM));
+            let signal = self.application.members[index].stop_signal();
+            self.state().running.get(&index).into_iter().for_each(|signals| signals.send(signal));
             self.end_of(index, STOP_TIME).await;
             self.world.crash(self.hosts[index]);
         }
@@ -145,6 +165,35 @@ impl Site {
             seen: self.application.machine.files(),
             ..result
         }
+    }
+
+    /// Starts a container, and returns whether it has become ready. If not, nothing of it is kept, and each run starts it anew.
+    async fn initialize(self: &Arc<Self>, index: usize) -> bool {
+        let member = &self.application.members[index];
+        // Servers such as MySQL also open a higher port, which is less known.
+        let port = || self.directory.listeners().iter().find(|(host, _)| *host == index).map(|(_, port)| *port);
+        let has_failed = || {
+            let state = self.state();
+            !state.running.contains_key(&index) || state.needy.contains(&index)
+        };
+        let is_ready = || port().is_some() && (member.health().is_none() || self.state().healthy.contains(&index));
+        self.start(index, &member.command);
+        self.world.wait_for(self.world.now() + READY_TIME, POLL, || is_ready() || has_failed()).await;
+        self.world.sleep(WARMING_UP).await;
+
+        if is_ready() && !has_failed() {
+            let ready = port().map(|port| (index, port));
+            self.state().result.ports.extend(ready);
+            return true;
+        }
+        self.world.crash(self.hosts[index]);
+        self.world.wipe_disk(self.hosts[index]);
+        self.directory.listeners().retain(|(host, _)| *host != index);
+        let mut state = self.state();
+        state.running.remove(&index);
+        state.result.outputs[index].clear();
+        state.result.assertions.retain(|((member, _), _)| *member != index);
+        false
     }
 
     async fn set_up(self: &Arc<Self>, index: usize) -> Result<(), String> {
@@ -180,7 +229,8 @@ impl Site {
             self.world.env(self.hosts[index]).expect("just started"),
             self.state().running.entry(index).or_default().clone(),
         );
-        let mut process = Process { site: self.clone(), index, signals };
+        let root = self.application.members[index].root(&self.application.machine, &[]).expect("its image is loaded");
+        let mut process = Process { site: self.clone(), index, root, signals };
         let task = async move {
             let end = sim_guest::run(env, &program, &mut process).await;
             process.site.directory.listeners().retain(|(host, _)| *host != index);
@@ -194,6 +244,7 @@ impl Site {
 struct Process {
     site: Arc<Site>,
     index: usize,
+    root: Option<Arc<scenarios_images::Root>>,
     signals: Signals,
 }
 
@@ -202,21 +253,24 @@ impl sim_guest::Host for Process {
     fn connect(&mut self, to: SocketAddrV4) -> Option<Completion<Connection>> {
         let (site, host, (client, completion)) =
             (self.site.clone(), self.site.hosts[self.index], Completion::pending());
-        let (server, env) = (
-            site.directory.route(self.index, to).filter(|server| site.state().done.contains(server))?,
-            site.world.env(host)?,
-        );
+        let (server, port) = site.directory.route(self.index, to).filter(|to| site.state().done.contains(&to.0))?;
+        let member = &site.application.members[server];
+        // Other services of a Compose file may need Kafka, and must not have run before.
+        if member.container.as_ref().is_some_and(|one| one.is_of_compose) && !initializes_itself(member) {
+            return None;
+        }
+        let env = site.world.env(host)?;
         if !site.state().running.contains_key(&server) {
             site.start(server, &site.application.members[server].command);
         }
 
         let task = async move {
-            let listens = || site.directory.listeners().contains(&(server, to.port()));
+            let listens = || site.directory.listeners().contains(&(server, port));
             if !listens() {
                 site.world.wait_for(site.world.now() + READY_TIME, POLL, listens).await;
                 site.world.sleep(WARMING_UP).await;
             }
-            client.complete(env.network().connect(&site.application.members[server].name, to.port()).await);
+            client.complete(env.network().connect(&site.application.members[server].name, port).await);
         };
         self.site.world.spawn_on(host, "connect", Box::pin(task));
         Some(completion)
@@ -240,7 +294,15 @@ impl sim_guest::Host for Process {
     }
 
     fn real_files(&mut self) -> Arc<dyn sim_guest::RealFiles> {
-        Arc::new(self.site.application.machine.clone())
+        files_of(self.root.as_ref(), &self.site.application.machine)
+    }
+
+    fn container(&mut self) -> Option<sim_guest::Container> {
+        Some(self.site.application.members[self.index].container.as_ref()?.start(false))
+    }
+
+    fn health_checked(&mut self, end: Option<End>, _: &[u8]) {
+        self.site.state().healthy.extend((end == Some(End::Exited(0))).then_some(self.index));
     }
 
     fn digest(&mut self, _: u64) {}
@@ -249,10 +311,14 @@ impl sim_guest::Host for Process {
         if let Notice::Listens(port) = notice {
             self.site.directory.listeners().insert((self.index, port));
         }
-        self.site.state().notices.add(notice);
+        let is_broker = |place: &str| self.site.directory.brokers(self.index).any(|(_, to)| to.to_string() == place);
+        if matches!(&notice, Notice::Outside(place) if is_broker(place)) {
+            self.site.state().needy.insert(self.index);
+        }
+        on_machine(self.root.as_ref(), notice).into_iter().for_each(|notice| self.site.state().notices.add(notice));
     }
 
     fn poll_signal(&mut self, cx: &mut Context<'_>) -> Poll<u8> {
-        self.signals.poll(SIGTERM, cx)
+        self.signals.poll(false, cx)
     }
 }

@@ -1,5 +1,6 @@
 //! Reads the file of `--system`. Its errors quote no line, because a line can have a password.
 
+use crate::outside::container::Container;
 use crate::outside::member::{Member, Role, in_shell};
 use broker_types::lean::{LeanMap, LeanSet};
 use scenarios_file::MAX_INSTANCES;
@@ -35,7 +36,8 @@ struct Kafka {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table such as [service.db]")]
 struct Service {
-    command: String,
+    command: Option<Value>,
+    image: Option<String>,
     setup: Option<String>,
     port: Option<NonZeroU16>,
     instances: Option<NonZeroU32>,
@@ -104,7 +106,7 @@ fn parse(text: &str) -> Result<System, String> {
     {
         return Err(format!("a service and an instance of another one are both called `{}`", twice.name));
     }
-    starting_order(&members)?;
+    starting_order(&members).map_err(|circle| format!("`after` {circle}"))?;
 
     if let Some(Check { command, environment }) = file.check {
         let environment = line("command", &command)
@@ -171,33 +173,27 @@ impl Service {
             let known: Vec<&str> = all.iter().map(|(name, _)| name.as_str()).collect();
             return Err(format!("unknown service `{unknown}` in `after`; expected one of {}", known.join(", ")));
         }
-        if let Some((port, (other, _))) =
-            self.port.zip(all.iter().find(|(other, service)| *other != name && service.port == self.port))
-        {
-            return Err(format!(
-                "port {port} is used twice, also by `{other}`; each host reaches all ports on its loopback interface"
-            ));
+        let is_unique = |port: &NonZeroU16| all.iter().all(|(other, one)| *other == name || one.port != Some(*port));
+        let command = self.command.as_ref().map(arguments).transpose()?;
+        let container = self.image.as_deref().map(Container::of_image).transpose()?;
+        if command.is_none() && container.is_none() {
+            return Err("missing field `command`, or `image`".to_owned());
         }
 
         let of_hosts = all.iter().flat_map(|(name, service)| (0..service.count()).map(|_| *name));
         let first = Member {
             name: name.clone(),
-            service: Some(name.clone()),
-            number: 1,
             role: if self.once { Role::Once } else { Role::Service },
-            command: line("command", &self.command)?,
+            command: command.clone().unwrap_or_default(),
+            container: container.map(|one| Container { command, volumes: vec![super::program::DATA.into()], ..one }),
+            published: Vec::from_iter(self.port.filter(is_unique).map(|port| (port.get(), port.get()))),
             setup: self.setup.as_ref().map(|text| line("setup", text)).transpose()?,
             port: self.port.map(NonZeroU16::get),
             after: of_hosts.enumerate().filter(|(_, name)| self.after.contains(name)).map(|(index, _)| index).collect(),
             environment: variables(self.environment.as_ref())?,
             ..Member::default()
         };
-        Ok(match self.count() {
-            1 => vec![first],
-            count => {
-                (1..=count).map(|number| Member { name: format!("{name}-{number}"), number, ..first.clone() }).collect()
-            }
-        })
+        Ok(first.instances(self.count()))
     }
 }
 
@@ -211,6 +207,23 @@ fn check_name(name: &str) -> Result<(), String> {
     match RESERVED.contains(&name.trim_end_matches(|char: char| char.is_ascii_digit() || char == '-')) {
         true => Err("the simulation uses that name itself; choose another one".to_owned()),
         false => Ok(()),
+    }
+}
+
+/// A name for the host of a service of a Compose file, which allows more names than we do.
+pub(super) fn host_name(service: &str) -> String {
+    let plain = |char: char| if char.is_ascii_alphanumeric() || char == '_' { char.to_ascii_lowercase() } else { '-' };
+    let name: String = service.chars().map(plain).collect();
+    if check_name(&name).is_ok() { name } else { format!("service-{name:.32}") }
+}
+
+/// A line for a shell, or a list of arguments.
+fn arguments(command: &Value) -> Result<Vec<String>, String> {
+    let word = |word: &Value| word.as_str().filter(|word| !word.contains('\0')).map(str::to_owned);
+    let words = command.as_array().filter(|words| !words.is_empty()).and_then(|words| words.iter().map(word).collect());
+    match command {
+        Value::String(text) => line("command", text),
+        _ => words.ok_or_else(|| "`command` must be a text in quotes, or a list of them".to_owned()),
     }
 }
 
@@ -238,7 +251,7 @@ fn variables(given: Option<&Value>) -> Result<Vec<(String, String)>, String> {
 /// The indexes of all members, each behind those that it waits for.
 ///
 /// # Errors
-/// A sentence that names a circle.
+/// The end of a sentence that names a circle.
 pub(super) fn starting_order(members: &[Member]) -> Result<Vec<usize>, String> {
     let (mut order, mut left) = (Vec::new(), LeanSet::from_iter(0..members.len()));
     while let Some(first) = left.first() {
@@ -247,7 +260,7 @@ pub(super) fn starting_order(members: &[Member]) -> Result<Vec<usize>, String> {
             if let Some(start) = path.iter().position(|index| index == next) {
                 let names: Vec<&str> =
                     path[start..].iter().chain([next]).filter_map(|index| members[*index].service.as_deref()).collect();
-                return Err(format!("`after` has a circle, so these never start: {}", names.join(" waits for ")));
+                return Err(format!("has a circle, so these never start: {}", names.join(" waits for ")));
             }
             path.push(*next);
         }
@@ -272,7 +285,9 @@ mod tests {
         for (a, b, why) in [
             ("after = ['b']", "after = ['a']", "a waits for b waits for a"),
             ("after = ['b']", "after = ['b']", "start: b waits for b"),
-            ("port = 1", "port = 1", "port 1 is used twice, also by `b`"),
+            ("image = '-o x'", "", "not the name of an image"),
+            ("", "[service.c]\ncommand = []", "or a list of them"),
+            ("", "[service.c]\nport = 1", "missing field `command`"),
             ("after = ['c']", "", "unknown service `c`"),
             ("instances = 4000000000", "instances = 4000000000", "expected 1 to 16"),
             ("ports = 1", "", "line 3: unknown field `ports`"),

@@ -85,7 +85,7 @@ pub(super) fn select_with_settings(
     common: &Common,
 ) -> Result<Vec<Named>, ExitCode> {
     if args.storms && application.is_none() {
-        return with_settings(vec![Named::storms()], &args.settings, &|_| true);
+        return with_settings(vec![Named::storms()], (&args.settings, None), &|_| true);
     }
     if application.is_some() && args.scenarios.is_empty() && args.tags.is_empty() && !args.swarm {
         return Err(refuse("name the scenarios for the command, or let `hunt --simulated` generate the faults", USAGE));
@@ -110,7 +110,7 @@ pub(super) fn select_with_settings(
     }
     let Some((key, values)) = &args.compare else {
         let typed: &[String] = &args.scenarios;
-        return with_settings(scenarios, &args.settings, &|one| typed.contains(&one.named));
+        return with_settings(scenarios, (&args.settings, application), &|one| typed.contains(&one.named));
     };
     if scenarios.len() > 1 {
         return Err(refuse("--compare takes one scenario", USAGE));
@@ -119,7 +119,7 @@ pub(super) fn select_with_settings(
     for (letter, value) in ('a'..).zip(values) {
         let (mut settings, mut variant) = (args.settings.clone(), scenarios.clone());
         settings.set.push(format!("{key}={value}"));
-        variant = with_settings(variant, &settings, &|_| true)?;
+        variant = with_settings(variant, (&settings, application), &|_| true)?;
         // Reports and folders tell scenarios apart by their names.
         let name = &mut variant[0].scenario.name;
         *name = format!(
@@ -169,10 +169,10 @@ fn runnable(
 
 fn with_settings(
     scenarios: Vec<Named>,
-    args: &SettingArgs,
+    (args, application): (&SettingArgs, Option<&Application>),
     is_typed: &dyn Fn(&Named) -> bool,
 ) -> Result<Vec<Named>, ExitCode> {
-    let settings = Settings::read(args)?;
+    let settings = Settings::read_for(args, application)?;
     let mut scenarios = runnable(scenarios, &settings.software, is_typed)?;
     for one in scenarios.iter_mut().filter(|one| one.is_swarm() && !settings.flags.is_empty()) {
         let why = "the swarm generates its own clients, topics and sizes; remove --set and --max-memory, and give the settings of brokers to --config";

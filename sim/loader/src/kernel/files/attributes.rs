@@ -29,7 +29,7 @@ impl Kernel {
 
     pub(crate) fn get_attribute(&self, (_, node): Found, name: Ptr<u8>, to: Ptr<u8>, room: u64) -> Answer {
         let name = read_name(name)?;
-        node.status.allows(R_OK)?;
+        self.allows(&node.status, R_OK)?;
         put(self.attributes(node).find(|(known, _)| **known == name).ok_or(ENODATA)?.1, to, room)
     }
 
@@ -49,7 +49,7 @@ impl Kernel {
         let (name, length) = (read_name(name)?, value.map_or(0, |(_, length)| length));
         require(length <= XATTR_SIZE_MAX.into(), E2BIG)?;
         require(node.status.is(S_IFREG) || node.status.is(S_IFDIR), EPERM)?;
-        node.status.allows(W_OK)?;
+        self.allows(&node.status, W_OK)?;
 
         let exists = self.attributes(node).any(|(known, _)| *known == name);
         let others =

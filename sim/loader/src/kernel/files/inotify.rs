@@ -66,7 +66,7 @@ impl Kernel {
         let id = self.object_id(fd)?;
         let status = self.existing(Place::here(path), when(mask & IN_DONT_FOLLOW != 0, AT_SYMLINK_NOFOLLOW))?.1.status;
         require(mask & IN_ONLYDIR == 0 || status.is(S_IFDIR), ENOTDIR)?;
-        status.allows(R_OK)?;
+        self.allows(&status, R_OK)?;
 
         let inotify = self.inotify(id)?;
         let watch = match inotify.watches.get(&status.number) {

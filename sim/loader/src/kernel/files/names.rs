@@ -45,11 +45,18 @@ impl Kernel {
         if self.tree.count() < MAX_FILES { Ok(()) } else { self.reached(Bound::Files, ENOSPC) }
     }
 
-    /// Checks that the folder of a name may be changed.
-    fn check_folder(&mut self, path: &[u8]) -> Answer<()> {
+    /// Checks that the folder of a name may be changed, and returns its status.
+    fn check_folder(&mut self, path: &[u8]) -> Answer<Status> {
         let folder = self.look_up(parent(path))?.ok_or(ENOENT)?.status;
-        folder.allows(W_OK)?;
-        require(folder.volume == Volume::of(path) && path != b"/", EBUSY)
+        self.allows(&folder, W_OK)?;
+        require(folder.volume == Volume::of(path) && path != b"/", EBUSY).map(|()| folder)
+    }
+
+    /// In a sticky folder, only the owner of a name or of the folder may remove the name.
+    fn check_sticky(&mut self, path: &[u8], node: Option<Node>) -> Answer<()> {
+        let folder = self.check_folder(path)?;
+        let owns = |status: Status| self.credentials().owns(&status);
+        require(folder.mode & S_ISVTX == 0 || owns(folder) || node.is_none_or(|node| owns(node.status)), EPERM)
     }
 
     fn folder_changed(&mut self, path: &[u8], status: Status, event: u32, cookie: u32) {
@@ -59,12 +66,19 @@ impl Kernel {
 
     /// Creates a file, a folder, a link, a pipe or a socket where there is nothing.
     pub(crate) fn create(&mut self, path: &[u8], mode: u32, target: Vec<u8>) -> Answer<u32> {
-        self.check_folder(path)?;
+        let folder = self.check_folder(path)?;
         self.check_count()?;
 
-        let (volume, mode) = (Volume::of(path), mode & !when(target.is_empty(), self.process().umask));
+        let (volume, mut mode) = (Volume::of(path), mode & !when(target.is_empty(), self.process().umask));
+        let mut owner = self.credentials().owner();
+        if folder.mode & S_ISGID != 0 {
+            owner.group = self.credentials().owner_of(&folder).group;
+            mode |= when(mode & S_IFMT == S_IFDIR, S_ISGID);
+        }
         let inode = self.tree.next_inode(volume);
-        self.change(volume, [Change::Inode { inode, mode, target }, Change::Link { path: path.to_vec(), inode }])?;
+        let owned = self.command.is_container.then_some(Change::Owner { inode, user: owner.user, group: owner.group });
+        let changes = [Change::Inode { inode, mode, target }, Change::Link { path: path.to_vec(), inode }];
+        self.change(volume, changes.into_iter().chain(owned))?;
         self.folder_changed(path, self.tree.inodes[&inode].status, IN_CREATE, 0);
         Ok(inode)
     }
@@ -117,9 +131,9 @@ impl Kernel {
     }
 
     /// Checks that a name can be removed by a call for folders, or by one for files.
-    fn check_removal(&mut self, path: &[u8], node: Node, as_folder: bool) -> Answer<()> {
-        self.check_folder(path)?;
-        require(node.status.is(S_IFDIR) == as_folder, if as_folder { ENOTDIR } else { EISDIR })
+    fn check_removal(&mut self, path: &[u8], node: Option<Node>, as_folder: bool) -> Answer<()> {
+        self.check_sticky(path, node)?;
+        require(node.is_none_or(|node| node.status.is(S_IFDIR) == as_folder), if as_folder { ENOTDIR } else { EISDIR })
     }
 
     fn check_empty(&self, path: &[u8], node: Node) -> Answer<()> {
@@ -136,7 +150,7 @@ impl Kernel {
             (false, _) if needs_folder || dots > 0 => {
                 return Err(if node.status.is(S_IFDIR) { EISDIR } else { ENOTDIR });
             }
-            _ => self.check_removal(&path, node, as_folder)?,
+            _ => self.check_removal(&path, Some(node), as_folder)?,
         }
         self.check_empty(&path, node)?;
 
@@ -200,11 +214,11 @@ impl Kernel {
         require(!is_within(&from.path, &to.path), if exchanges { EINVAL } else { ENOTEMPTY })?;
 
         let replaced = to.node.filter(|_| !exchanges);
-        self.check_folder(&from.path)?;
-        self.check_removal(&to.path, replaced.unwrap_or(node), is_folder)?;
+        self.check_sticky(&from.path, Some(node))?;
+        self.check_removal(&to.path, replaced, is_folder)?;
         // A folder that gets another parent changes its own entry `..`.
         for Node { status, .. } in [node, at_target] {
-            status.allows(when(status.is(S_IFDIR) && parent(&from.path) != parent(&to.path), W_OK))?;
+            self.allows(&status, when(status.is(S_IFDIR) && parent(&from.path) != parent(&to.path), W_OK))?;
         }
         replaced.map_or(Ok(()), |replaced| self.check_empty(&to.path, replaced)).map(|()| Some(node))
     }

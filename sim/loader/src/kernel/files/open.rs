@@ -49,7 +49,7 @@ impl Kernel {
                 return self
                     .absent(&format!("the right to change {}", String::from_utf8_lossy(last_name(&path))), EACCES);
             }
-            status.allows(when(flags & O_ACCMODE != O_WRONLY, R_OK) | when(writes, W_OK))?;
+            self.allows(&status, when(flags & O_ACCMODE != O_WRONLY, R_OK) | when(writes, W_OK))?;
         }
 
         let kind = match status.mode & S_IFMT {
@@ -95,6 +95,7 @@ impl Kernel {
         let (path, node) = self.resolve(Fd::WORKING_FOLDER, path, true)?;
         let node = node.ok_or(ENOENT)?;
         require(node.status.is(S_IFREG) && node.status.mode & 0o111 != 0, EACCES)?;
+        self.allows(&node.status, when(node.status.owner.is_some(), X_OK))?;
         Ok((self.open_source(&path, node)?, path))
     }
 
@@ -111,7 +112,7 @@ impl Kernel {
 
     /// The inode of a file that is about to be written. Files that are given at each start cannot be.
     pub(crate) fn writable(&mut self, path: &[u8], node: Node) -> Answer<u32> {
-        node.status.allows(W_OK)?;
+        self.allows(&node.status, W_OK)?;
         require(node.inode.is_none_or(is_stored) || node.status.volume == Volume::Memory, EACCES)?;
         self.make_own(path, node)
     }
@@ -124,10 +125,10 @@ impl Kernel {
 
         let inode = self.tree.next_inode(Volume::Disk);
         let target = if status.is(S_IFLNK) { self.target_of(path, node)? } else { Vec::new() };
-        self.change(
-            Volume::Disk,
-            [Change::Inode { inode, mode: status.mode, target }, Change::Number { inode, number: status.number }],
-        )?;
+        let changes =
+            [Change::Inode { inode, mode: status.mode, target }, Change::Number { inode, number: status.number }];
+        let owned = status.owner.map(|Owner { user, group }| Change::Owner { inode, user, group });
+        self.change(Volume::Disk, changes.into_iter().chain(owned))?;
         let name = (status.links > 0).then(|| Change::Link { path: path.to_vec(), inode });
         let copied = if status.is(S_IFREG) { self.copy_content(path, node, inode) } else { Ok(()) };
         copied.and_then(|()| self.change(Volume::Disk, name)).inspect_err(|_| self.tree.discard_if_unused(inode))?;

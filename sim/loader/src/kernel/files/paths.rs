@@ -59,7 +59,7 @@ impl Kernel {
                 let (path, node) = self.opened(folder)?;
                 require(node.status.is(S_IFDIR), ENOTDIR)?;
                 // A removed folder has no path at which its mode could be checked later.
-                node.status.allows(X_OK).map(|()| path)
+                self.allows(&node.status, X_OK).map(|()| path)
             }
         }
     }
@@ -72,7 +72,7 @@ impl Kernel {
         while let Some(name) = rest.pop() {
             let status = node.ok_or(ENOENT)?.status;
             require(status.is(S_IFDIR), ENOTDIR)?;
-            status.allows(X_OK)?;
+            self.allows(&status, X_OK)?;
             path = match &name[..] {
                 b"." => continue,
                 b".." => parent(&path).to_vec(),
@@ -144,7 +144,7 @@ impl Kernel {
 
     pub(crate) fn change_folder(&mut self, (path, node): Found) -> Answer<()> {
         require(node.status.is(S_IFDIR), ENOTDIR)?;
-        node.status.allows(X_OK)?;
+        self.allows(&node.status, X_OK)?;
         self.process().folder = path;
         Ok(())
     }

@@ -194,12 +194,17 @@ impl Kernel {
                  0 0 0 {exit_signal} 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n"
             );
         }
-        let (users, size, resident) = (format!("\t{USER}").repeat(4), VIRTUAL_PAGES * 4, RESIDENT_PAGES * 4);
+        let [size, resident] = [VIRTUAL_PAGES * 4, RESIDENT_PAGES * 4];
+        let Credentials { user, group, groups: others, effective, .. } = self.credentials_of(thread_id);
+        let [users, groups] =
+            [user, group].map(|ids| format!("\t{}\t{}\t{}\t{}", ids.real, ids.effective, ids.saved, ids.files));
+        let others = others.iter().map(u32::to_string).collect::<Vec<_>>().join(" ");
         format!(
             "Name:\t{name}\nUmask:\t{umask:04o}\nState:\t{state}\nTgid:\t{id}\nPid:\t{thread_id}\nPPid:\t{parent}\nTracerPid:\t0\n\
-             Uid:{users}\nGid:{users}\nFDSize:\t1024\nGroups:\t{USER}\nVmPeak:\t{size} kB\nVmSize:\t{size} kB\nVmHWM:\t{resident} kB\n\
+             Uid:{users}\nGid:{groups}\nFDSize:\t1024\nGroups:\t{others}\n\
+             VmPeak:\t{size} kB\nVmSize:\t{size} kB\nVmHWM:\t{resident} kB\n\
              VmRSS:\t{resident} kB\nVmSwap:\t0 kB\nThreads:\t{threads}\nSigPnd:\t{pending:016x}\nShdPnd:\t{shared:016x}\n\
-             SigBlk:\t{blocked:016x}\nSigIgn:\t{ignored:016x}\nSigCgt:\t{caught:016x}\nCapEff:\t0000000000000000\n\
+             SigBlk:\t{blocked:016x}\nSigIgn:\t{ignored:016x}\nSigCgt:\t{caught:016x}\nCapEff:\t{effective:016x}\n\
              Cpus_allowed:\t1\nCpus_allowed_list:\t0\nMems_allowed:\t1\nMems_allowed_list:\t0\n\
              voluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0\n"
         )

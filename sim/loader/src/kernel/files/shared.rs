@@ -19,12 +19,12 @@ impl Tree {
     /// Call this before the change.
     pub(crate) fn note_shared(&mut self, change: &Change) {
         match change {
-            Change::Inode { .. } | Change::Number { .. } | Change::Attribute { .. } | Change::NoAttribute { .. } => {}
             Change::Link { path, .. } | Change::Unlink { path } => self.shared.touch(path),
             Change::Move { from, to } => {
                 let moved: Vec<_> = self.below(from).map(|(name, _)| [to, &name[from.len()..]].concat()).collect();
                 moved.iter().chain([from, to]).for_each(|path| self.shared.touch(path));
             }
+            _ => {}
         }
     }
 

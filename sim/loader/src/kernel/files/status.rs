@@ -3,8 +3,8 @@
 use super::paths::Found;
 use super::system::path_of_device;
 use super::tree::{is_stored, number_of_object};
-use crate::kernel::identity::keep_user;
 use crate::kernel::prelude::*;
+use crate::kernel::users::UNCHANGED;
 
 fn split(time: i64) -> statx_timestamp {
     statx_timestamp {
@@ -16,29 +16,6 @@ fn split(time: i64) -> statx_timestamp {
 
 fn blocks(status: &Status) -> u64 {
     if status.is(S_IFLNK) { 0 } else { page_up(status.size) / 512 }
-}
-
-pub(crate) fn report((_, Node { status, .. }): Found, to: Ptr<stat>) -> Answer<()> {
-    let [accessed, modified, changed] = [status.accessed, status.modified, status.changed].map(split);
-    to.write(stat {
-        st_dev: status.volume as u64,
-        st_ino: status.number,
-        st_nlink: status.links.into(),
-        st_mode: status.mode,
-        st_uid: USER,
-        st_gid: USER,
-        st_rdev: u16::from_be_bytes(status.device).into(),
-        st_size: status.size as i64,
-        st_blksize: PAGE as i64,
-        st_blocks: blocks(&status) as i64,
-        st_atime: accessed.tv_sec as u64,
-        st_atime_nsec: accessed.tv_nsec.into(),
-        st_mtime: modified.tv_sec as u64,
-        st_mtime_nsec: modified.tv_nsec.into(),
-        st_ctime: changed.tv_sec as u64,
-        st_ctime_nsec: changed.tv_nsec.into(),
-        ..zeroed()
-    })
 }
 
 /// A new time of a file. `None` keeps the old one.
@@ -77,14 +54,39 @@ impl Kernel {
         (path, current.unwrap_or(Node { inode: None, status }))
     }
 
+    pub(crate) fn report_status(&self, (_, Node { status, .. }): Found, to: Ptr<stat>) -> Answer<()> {
+        let [accessed, modified, changed] = [status.accessed, status.modified, status.changed].map(split);
+        let owner = self.credentials().owner_of(&status);
+        to.write(stat {
+            st_dev: status.volume as u64,
+            st_ino: status.number,
+            st_nlink: status.links.into(),
+            st_mode: status.mode,
+            st_uid: owner.user,
+            st_gid: owner.group,
+            st_rdev: u16::from_be_bytes(status.device).into(),
+            st_size: status.size as i64,
+            st_blksize: PAGE as i64,
+            st_blocks: blocks(&status) as i64,
+            st_atime: accessed.tv_sec as u64,
+            st_atime_nsec: accessed.tv_nsec.into(),
+            st_mtime: modified.tv_sec as u64,
+            st_mtime_nsec: modified.tv_nsec.into(),
+            st_ctime: changed.tv_sec as u64,
+            st_ctime_nsec: changed.tv_nsec.into(),
+            ..zeroed()
+        })
+    }
+
     pub(crate) fn statx(&mut self, place: Place, flags: u32, to: Ptr<statx>) -> Answer<()> {
         let status = self.existing(place, flags & !AT_STATX_SYNC_TYPE)?.1.status;
+        let owner = self.credentials().owner_of(&status);
         to.write(statx {
             stx_mask: STATX_BASIC_STATS | STATX_MNT_ID,
             stx_blksize: PAGE as u32,
             stx_nlink: status.links,
-            stx_uid: USER,
-            stx_gid: USER,
+            stx_uid: owner.user,
+            stx_gid: owner.group,
             stx_mode: status.mode as u16,
             stx_ino: status.number,
             stx_size: status.size,
@@ -122,7 +124,13 @@ impl Kernel {
 
     pub(crate) fn access(&mut self, place: Place, wanted: u32, flags: u32) -> Answer<()> {
         only(wanted, R_OK | W_OK | X_OK)?;
-        self.existing(place, flags & !AT_EACCESS)?.1.status.allows(wanted)
+        let own = self.credentials().clone();
+        if flags & AT_EACCESS == 0 {
+            self.thread().credentials = own.as_real();
+        }
+        let answer = self.existing(place, flags & !AT_EACCESS).and_then(|(_, node)| self.allows(&node.status, wanted));
+        self.thread().credentials = own;
+        answer
     }
 
     /// Pipes and sockets without a name keep their status.
@@ -131,13 +139,24 @@ impl Kernel {
         let mut new = Status { changed: clock::wall() as i64, ..node.status };
         change(&mut new);
 
+        // A folder of an image has no inode on the disk, so the journal has its path.
+        if let Some(Owner { user, group }) = new.owner
+            && (new.mode, new.owner) != (node.status.mode, node.status.owner)
+            && new.is(S_IFDIR)
+            && !node.inode.is_some_and(is_stored)
+        {
+            self.change(new.volume, [Change::Folder { path: path.clone(), mode: new.mode, user, group }])?;
+        }
+
         if node.inode.is_some() || node.status.is(S_IFREG) || node.status.is(S_IFLNK) {
             let inode = self.make_own(&path, node)?;
-            let is_journaled = is_stored(inode) && new.mode != node.status.mode;
-            self.change(
-                Volume::Disk,
-                is_journaled.then_some(Change::Inode { inode, mode: new.mode, target: Vec::new() }),
-            )?;
+            let mode =
+                (new.mode != node.status.mode).then_some(Change::Inode { inode, mode: new.mode, target: Vec::new() });
+            let owner = new.owner.filter(|owner| node.status.owner != Some(*owner));
+            let owner = owner.map(|Owner { user, group }| Change::Owner { inode, user, group });
+            if is_stored(inode) {
+                self.change(Volume::Disk, mode.into_iter().chain(owner))?;
+            }
             self.tree.inode(inode).status = new;
         } else if node.status.is(S_IFDIR)
             && let Some(status) = self.tree.status_mut(&path)
@@ -159,13 +178,31 @@ impl Kernel {
 
     pub(crate) fn change_mode(&mut self, found: Found, mode: u32) -> Answer<()> {
         require(!found.1.status.is(S_IFLNK), EOPNOTSUPP)?;
-        self.change_status(found, |status| status.mode = status.mode & S_IFMT | mode & 0o7777)
+        let credentials = self.credentials();
+        require(credentials.owns(&found.1.status), EPERM)?;
+        let is_member = credentials.is_in(credentials.owner_of(&found.1.status).group) || credentials.can(CAP_FSETID);
+        let mode = mode & 0o7777 & !when(!is_member, S_ISGID);
+        self.change_status(found, |status| status.mode = status.mode & S_IFMT | mode)
     }
 
     pub(crate) fn change_owner(&mut self, (path, node): Found, user: u32, group: u32) -> Answer<()> {
-        keep_user(&[user, group])?;
-        self.announce(&path, node.status, IN_ATTRIB);
-        Ok(())
+        let credentials = self.credentials();
+        let old = credentials.owner_of(&node.status);
+        let keep = |id: u32, old: u32| if id == UNCHANGED { old } else { id };
+        let new = Owner { user: keep(user, old.user), group: keep(group, old.group) };
+        let is_own = [old.user, new.user] == [credentials.user.files; 2];
+        let is_member = new.group == old.group || credentials.is_in(new.group);
+        require(credentials.can(CAP_CHOWN) || [user, group] == [UNCHANGED; 2] || is_own && is_member, EPERM)?;
+
+        let mode = node.status.mode;
+        let cleared = when(!node.status.is(S_IFDIR), mode & (S_ISUID | when(mode & S_IXGRP != 0, S_ISGID)));
+        // Entry scripts give /dev/stdout to their user. Such a file belongs to whoever asks.
+        if new == old && cleared == 0 || !matches!(node.status.volume, Volume::Disk | Volume::Memory) {
+            self.announce(&path, node.status, IN_ATTRIB);
+            return Ok(());
+        }
+        let owner = self.command.is_container.then_some(new);
+        self.change_status((path, node), |status| (status.owner, status.mode) = (owner, mode & !cleared))
     }
 
     /// `times` are those of the last access and of the last change. A null path means the descriptor itself.
@@ -175,6 +212,11 @@ impl Kernel {
             return Ok(());
         }
         let found = if place.path.is_null() { self.usable(place.folder) } else { self.existing(place, flags) }?;
+        if !self.credentials().owns(&found.1.status) {
+            let is_now = |time: &T| T::UNIT == 1 && time.parts().1 == UTIME_NOW.into();
+            require(times.iter().flatten().all(is_now), EPERM)?;
+            self.allows(&found.1.status, W_OK)?;
+        }
         let times = (accessed?.unwrap_or(found.1.status.accessed), modified?.unwrap_or(found.1.status.modified));
         self.change_status(found, |status| (status.accessed, status.modified) = times)
     }

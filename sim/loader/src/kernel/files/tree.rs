@@ -55,6 +55,8 @@ pub(crate) struct Status {
     pub(crate) volume: Volume,
     pub(crate) number: u64,
     pub(crate) mode: u32,
+    /// `None` if the file belongs to whoever asks. Only the files of a container have owners.
+    pub(crate) owner: Option<Owner>,
     pub(crate) links: u32,
     pub(crate) size: u64,
     pub(crate) accessed: i64,
@@ -71,6 +73,7 @@ impl Status {
             volume,
             number,
             mode,
+            owner: None,
             links: 1,
             size,
             accessed: LONG_AGO,
@@ -82,11 +85,6 @@ impl Status {
 
     pub(crate) fn is(&self, kind: u32) -> bool {
         self.mode & S_IFMT == kind
-    }
-
-    /// Checks `R_OK`, `W_OK` and `X_OK`. Each file belongs to the guest's user.
-    pub(crate) fn allows(&self, wanted: u32) -> Answer<()> {
-        require(wanted & !(self.mode >> 6) == 0, EACCES)
     }
 
     pub(crate) fn touch(&mut self) {
@@ -180,8 +178,8 @@ impl Tree {
         if let Some(known) = self.changed_folders.get(path).copied().map(Ok).or_else(|| self.real.get(path).copied()) {
             return known;
         }
-        let status = questions::status(path).map(|(mode, size, modified)| {
-            let status = Status::new(Volume::Disk, number_of_path(path), mode);
+        let status = questions::status(path).map(|(mode, size, modified, owner)| {
+            let status = Status { owner, ..Status::new(Volume::Disk, number_of_path(path), mode) };
             match status.mode & S_IFMT {
                 // Caches of byte code compare the time.
                 S_IFREG => Status { size, ..status }.with_time(modified),
@@ -269,6 +267,7 @@ impl Tree {
             }
             Change::Link { inode, .. }
             | Change::Number { inode, .. }
+            | Change::Owner { inode, .. }
             | Change::Attribute { inode, .. }
             | Change::NoAttribute { inode, .. }
                 if !self.inodes.contains_key(&inode) => {}
@@ -287,19 +286,39 @@ impl Tree {
                 moved.into_iter().for_each(|(path, inode)| self.apply(Change::Link { path, inode }));
                 self.unlink(&from);
             }
+            Change::Owner { inode, user, group } => self.inode(inode).status.owner = Some(Owner { user, group }),
+            Change::Folder { path, mode, user, group } => {
+                if let Some(status) = self.status_mut(&path).filter(|status| status.is(S_IFDIR)) {
+                    *status = Status { mode, owner: Some(Owner { user, group }), changed: now, ..*status };
+                }
+            }
+            Change::Replace { root, volumes } => self.replace(&root, &volumes),
             Change::Number { inode, number } => self.inode(inode).status.number = number,
             Change::Attribute { inode, name, value } => _ = self.inode(inode).attributes.insert(name, value),
             Change::NoAttribute { inode, name } => _ = self.inode(inode).attributes.remove(&name),
         }
     }
 
+    /// Undoes all changes that [`is_replaced`] selects. The names that are given at each start stay.
+    fn replace(&mut self, root: &[u8], volumes: &[u8]) {
+        self.changed_folders.retain(|path, _| !is_replaced(path, root, volumes));
+        let is_gone =
+            |path: &Vec<u8>, inode: &mut Option<u32>| inode.is_none_or(is_stored) && is_replaced(path, root, volumes);
+        let inodes: Vec<u32> = self.names.extract_if(.., is_gone).filter_map(|(_, inode)| inode).collect();
+        inodes.into_iter().for_each(|inode| self.lose_name(inode));
+    }
+
+    fn lose_name(&mut self, inode: u32) {
+        let status = &mut self.inode(inode).status;
+        (status.links, status.changed) = (status.links - 1, clock::wall() as i64);
+        self.discard_if_unused(inode);
+    }
+
     fn remove_own_names(&mut self, path: &[u8]) {
         let names: Vec<_> = self.below(path).map(|(name, _)| name.clone()).chain([path.to_vec()]).collect();
         for name in names {
             if let Some(Some(inode)) = self.names.remove(&name) {
-                let status = &mut self.inode(inode).status;
-                (status.links, status.changed) = (status.links - 1, clock::wall() as i64);
-                self.discard_if_unused(inode);
+                self.lose_name(inode);
             }
         }
         self.changed_folders.remove(path);

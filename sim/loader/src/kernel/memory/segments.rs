@@ -42,9 +42,18 @@ impl Kernel {
         self.tree.hold(inode);
         self.tree.resize(inode, page_up(size));
         let (creator, changed) = (self.process_id(), clock::wall() / SECOND);
+        let Owner { user, group } = self.credentials().owner();
         self.segments.insert(
             inode,
-            SegmentStatus { key, owners: [USER; 4], mode: flags & 0o777, size, changed, creator, ..zeroed() },
+            SegmentStatus {
+                key,
+                owners: [user, group, user, group],
+                mode: flags & 0o777,
+                size,
+                changed,
+                creator,
+                ..zeroed()
+            },
         );
         Ok((inode ^ SIGN).into())
     }

@@ -23,6 +23,15 @@ impl Kernel {
         Some(best[(self.random(Purpose::Call(__NR_accept)).draw() as usize).checked_rem(best.len())?])
     }
 
+    /// Other hosts cannot reach the loopback interface of a container.
+    pub(crate) fn faces_world(&self, address: SocketAddrV4) -> bool {
+        !self.command.is_container || !address.ip().is_loopback()
+    }
+
+    pub(crate) fn listens_to_world(&self, port: u16) -> bool {
+        self.listeners(port).any(|(_, socket)| self.faces_world(socket.local.internet()))
+    }
+
     pub(crate) fn listen(&mut self, fd: Fd, most_waiting: u32) -> Answer<()> {
         let (process, (id, socket)) = (self.process_id(), self.socket_of(fd)?);
         require(socket.protocol.has_connections(), EOPNOTSUPP)?;
@@ -32,7 +41,7 @@ impl Kernel {
         } else if socket.state == State::Fresh {
             let address = self.with_port(id)?;
             self.check_port(id, address, true)?;
-            if self.listeners(address.port()).next().is_none() {
+            if self.faces_world(address) && !self.listens_to_world(address.port()) {
                 self.link.send(&ToWorld::Listen { port: address.port() });
             }
         }

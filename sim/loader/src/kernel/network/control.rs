@@ -66,7 +66,9 @@ impl Kernel {
                     }
                 }
                 (SOL_SOCKET, SCM_CREDENTIALS) if is_unix => {
-                    require(from_bytes(data) == Ok([self.process_id(), USER, USER]), EPERM)?;
+                    let Credentials { user, group, .. } = self.credentials();
+                    let own = |ids: [u32; 2]| from_bytes(data) == Ok([self.process_id(), ids[0], ids[1]]);
+                    require(own([user.real, group.real]) || own([user.effective, group.effective]), EPERM)?;
                 }
                 (SOL_SOCKET, SCM_RIGHTS | SCM_CREDENTIALS) | (SOL_IP, IP_TOS | IP_TTL | IP_PKTINFO) => {}
                 (level, _) if is_unix => require(level != SOL_SOCKET, EINVAL)?,
@@ -87,10 +89,15 @@ impl Kernel {
         let (id, header) = (self.socket_of(fd)?.0, place.read()?);
         let (count, Received { message, is_cut }) = self.receive(id, &buffers(&header)?, flags)?;
 
+        let Credentials { user, group, .. } = *self.credentials_of(message.sender);
         let room = if header.msg_control.is_null() { 0 } else { header.msg_controllen };
         let (mut control, socket) = (Control { bytes: Vec::new(), room, is_cut: false }, self.objects.socket(id));
         if socket.protocol.family() == AF_UNIX && socket.options.is_on(SOL_SOCKET, SO_PASSCRED) {
-            control.add(SOL_SOCKET, SCM_CREDENTIALS, bytes_of(&ucred { pid: message.sender, uid: USER, gid: USER }));
+            control.add(
+                SOL_SOCKET,
+                SCM_CREDENTIALS,
+                bytes_of(&ucred { pid: message.sender, uid: user.real, gid: group.real }),
+            );
         }
         let to = *message.to.internet().ip();
         if !to.is_unspecified() && socket.options.is_on(SOL_IP, IP_PKTINFO) {

@@ -180,6 +180,7 @@ impl Kernel {
                 .objects
                 .sockets()
                 .filter(|(_, socket)| socket.protocol == protocol && socket.local != Address::None);
+            let user = self.credentials().user.effective;
             let rows = rows.enumerate().map(|(row, (id, socket))| {
                 let shown =
                     |address: SocketAddrV4| format!("{:08X}:{:04X}", address.ip().to_bits().to_be(), address.port());
@@ -192,7 +193,7 @@ impl Kernel {
                 let (local, remote, number) =
                     (shown(socket.local.internet()), shown(socket.remote.internet()), number_of_object(id));
                 format!(
-                    "{row:4}: {local} {remote} {state:02X} 00000000:00000000 00:00000000 00000000 {USER} 0 {number}\n"
+                    "{row:4}: {local} {remote} {state:02X} 00000000:00000000 00:00000000 00000000 {user} 0 {number}\n"
                 )
             });
             format!(

@@ -69,8 +69,9 @@ impl Kernel {
             (SOL_SOCKET, SO_RCVLOWAT | SO_SNDLOWAT) => number(1),
             (SOL_SOCKET, SO_PEERCRED) => {
                 let pid = when(protocol.family() == AF_UNIX, socket.peer_process);
-                let user = if pid == 0 { u32::MAX } else { USER };
-                bytes_of(&ucred { pid, uid: user, gid: user }).to_vec()
+                let Credentials { user, group, .. } = self.credentials_of(pid);
+                let [uid, gid] = if pid == 0 { [u32::MAX; 2] } else { [user.effective, group.effective] };
+                bytes_of(&ucred { pid, uid, gid }).to_vec()
             }
             (SOL_IP, IP_OPTIONS) if protocol.family() == AF_INET => Vec::new(),
             _ => match self.kind_of_option(protocol, key)? {

@@ -161,7 +161,7 @@ impl Kernel {
             }
             return Err(ENOENT);
         }
-        status.allows(W_OK)?;
+        self.allows(&status, W_OK)?;
         let (id, other) =
             self.objects.sockets().find(|(_, other)| other.file == Some(status.number)).ok_or(ECONNREFUSED)?;
         require(other.protocol == protocol, EPROTOTYPE).map(|()| id)

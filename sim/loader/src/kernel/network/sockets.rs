@@ -253,7 +253,8 @@ impl Kernel {
     pub(crate) fn hang_up(&mut self, id: Id, socket: Socket) -> Vec<Id> {
         let (is_tcp, port) = (socket.protocol == Protocol::Tcp, socket.local.internet().port());
         let resets = (!socket.input.is_empty() || socket.options.aborts) && !socket.is_finished();
-        if is_tcp && socket.state == State::Listening && self.listeners(port).next().is_none() {
+        let has_listened = is_tcp && socket.state == State::Listening && self.faces_world(socket.local.internet());
+        if has_listened && !self.listens_to_world(port) {
             self.link.send(&ToWorld::Unlisten { port });
         }
         if is_tcp && socket.state == State::Open && !resets && (socket.has_closed_first || !socket.is_peer_shut) {

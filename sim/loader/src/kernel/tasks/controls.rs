@@ -65,7 +65,7 @@ impl Kernel {
             }
             PR_SET_CHILD_SUBREAPER => self.process().adopts_orphans = value != 0,
             PR_GET_CHILD_SUBREAPER => Ptr::new(value).write(u32::from(self.process().adopts_orphans))?,
-            PR_CAPBSET_READ => require(value <= CAP_LAST_CAP.into(), EINVAL)?,
+            PR_CAPBSET_READ | PR_CAPBSET_DROP => return self.bounding_set(value, request == PR_CAPBSET_DROP),
             // The ambient set is always empty.
             PR_CAP_AMBIENT if value == PR_CAP_AMBIENT_RAISE.into() => return Err(EPERM),
             PR_CAP_AMBIENT => require((1..=PR_CAP_AMBIENT_CLEAR_ALL.into()).contains(&value), EINVAL)?,

@@ -136,13 +136,28 @@ impl Kernel {
         process.timers.clear();
         (process.program, process.space, process.has_executed) = (program.path.clone(), Space::new(), true);
 
-        let Thread { context, mask, pending, controls, nice, cpu, streams, .. } = core::mem::take(self.thread());
+        let Thread { context, mask, pending, mut controls, mut credentials, nice, cpu, streams, .. } =
+            core::mem::take(self.thread());
+        controls.remove(&PR_SET_KEEPCAPS);
+        credentials.execute(&self.tree.node(program.source).status, !controls.contains_key(&PR_SET_NO_NEW_PRIVS));
         self.remove_thread(self.current);
         self.threads_of(id).into_iter().for_each(|thread| self.remove_thread(thread));
         let name = last_name(path).iter().copied().take(15).collect();
         self.threads.insert(
             id,
-            Thread { process: id, context, mask, pending, name, controls, nice, cpu, streams, ..Thread::default() },
+            Thread {
+                process: id,
+                context,
+                mask,
+                pending,
+                name,
+                credentials,
+                controls,
+                nice,
+                cpu,
+                streams,
+                ..Thread::default()
+            },
         );
         self.current = id;
         self.wake_all(&Wait::Vfork(id));
@@ -176,6 +191,7 @@ impl Kernel {
         for list in [arguments, variables] {
             words.extend(list.iter().map(|text| keep(text)).chain([0]));
         }
+        let Credentials { user, group, .. } = *self.credentials();
         let facts = [
             (AT_PHDR, base.wrapping_add(program.headers_address)),
             (AT_PHENT, size_of::<elf::Segment>() as u64),
@@ -183,14 +199,14 @@ impl Kernel {
             (AT_PAGESZ, PAGE),
             (AT_BASE, interpreter_base),
             (AT_ENTRY, base.wrapping_add(program.entry)),
-            (AT_UID, USER.into()),
-            (AT_EUID, USER.into()),
-            (AT_GID, USER.into()),
-            (AT_EGID, USER.into()),
+            (AT_UID, user.real.into()),
+            (AT_EUID, user.effective.into()),
+            (AT_GID, group.real.into()),
+            (AT_EGID, group.effective.into()),
             (AT_PLATFORM, keep(b"x86_64")),
             (AT_HWCAP, self.hardware),
             (AT_CLKTCK, SECOND / CLOCK_TICK),
-            (AT_SECURE, 0),
+            (AT_SECURE, (user.real != user.effective || group.real != group.effective).into()),
             (AT_RANDOM, keep(&self.random(Purpose::Entropy).bytes(16))),
             (AT_EXECFN, keep(path)),
             (AT_SYSINFO_EHDR, VDSO),

@@ -9,10 +9,13 @@ const MINUTE: u64 = 60 * SECOND;
 /// The options of a wait that make no difference, because no process ever stops.
 const WITHOUT_EFFECT: u32 = WUNTRACED | WCONTINUED | __WNOTHREAD | __WCLONE | __WALL;
 
+/// The id, the user and the status of a child that has ended.
+type Ended = (Id, u32, u32);
+
 /// The `siginfo_t` of a child that has ended.
-fn child_info(child: Id, status: u32) -> SignalInfo {
+fn child_info((child, user, status): Ended) -> SignalInfo {
     let (code, value) = if status & 0x7f == 0 { (CLD_EXITED, status >> 8) } else { (CLD_KILLED, status & 0x7f) };
-    SignalInfo { value: value.into(), ..SignalInfo::new(SIGCHLD, code as i32, child) }
+    SignalInfo { value: value.into(), user, ..SignalInfo::new(SIGCHLD, code as i32, child) }
 }
 
 impl Kernel {
@@ -81,7 +84,7 @@ impl Kernel {
             0 => Ending::Exited { code: (status >> 8) as u8 },
             signal => Ending::Signaled { signal: signal as u8 },
         };
-        if id == FIRST_PROCESS {
+        if id == self.first_process() {
             self.end(ending);
         }
         self.report_end_of_visitor(id, ending);
@@ -92,6 +95,7 @@ impl Kernel {
             self.forget_mappings(0..u64::MAX);
         }
         self.close_where(|_, _| true);
+        let user = self.credentials().user.real;
         let process = self.process();
         let Process { parent, group, session, exit_signal, former_cpu, children_cpu, .. } = *process;
         *process = Process {
@@ -103,6 +107,7 @@ impl Kernel {
             children_cpu,
             memory_of: id,
             status: Some(status),
+            user,
             ..Process::default()
         };
         self.threads_of(id).into_iter().for_each(|thread| self.remove_thread(thread));
@@ -119,12 +124,12 @@ impl Kernel {
 
     /// Does nothing while the process lives.
     fn report_to_parent(&mut self, id: Id) {
-        let Process { parent, exit_signal, status: Some(status), .. } = self.processes[&id] else { return };
-        let action = (parent != INIT).then(|| self.action(parent, SIGCHLD));
+        let Process { parent, exit_signal, user, status: Some(status), .. } = self.processes[&id] else { return };
+        let action = (parent != self.outside()).then(|| self.action(parent, SIGCHLD));
         if action.is_none_or(|action| action.handler == Action::IGNORE || action.has(SA_NOCLDWAIT)) {
             self.processes.remove(&id);
         }
-        let _ = self.signal_process(parent, SignalInfo { signal: exit_signal, ..child_info(id, status) });
+        let _ = self.signal_process(parent, SignalInfo { signal: exit_signal, ..child_info((id, user, status)) });
         self.wake_all(&Wait::Change);
     }
 
@@ -147,7 +152,7 @@ impl Kernel {
     }
 
     /// `which` is as in `wait4`. `None` if no child has ended and the caller does not want to wait.
-    fn reap(&mut self, which: i32, options: u32, used: Ptr<rusage>) -> Answer<Option<(Id, u32)>> {
+    fn reap(&mut self, which: i32, options: u32, used: Ptr<rusage>) -> Answer<Option<Ended>> {
         let (own, group) = (self.process_id(), if which == 0 { self.process().group } else { which.unsigned_abs() });
         let children = self.processes.iter().filter(|(id, child)| {
             child.parent == own && if which > 0 { **id == which as Id } else { which == -1 || child.group == group }
@@ -157,17 +162,19 @@ impl Kernel {
             return if options & WNOHANG == 0 { self.block(Wait::Change, NEVER) } else { Ok(None) };
         };
 
+        let ended = (id, child.user, status);
         let cpu = child.former_cpu + child.children_cpu;
         if options & WNOWAIT == 0 {
             self.processes.remove(&id);
             self.process().children_cpu += cpu;
         }
-        used.write_optional(usage(cpu)).map(|()| Some((id, status)))
+        used.write_optional(usage(cpu)).map(|()| Some(ended))
     }
 
     pub(crate) fn wait4(&mut self, which: i32, to: Ptr<u32>, options: u32, used: Ptr<rusage>) -> Answer<Id> {
         only(options, WNOHANG | WITHOUT_EFFECT)?;
-        self.reap(which, options | WEXITED, used)?.map_or(Ok(0), |(id, status)| to.write_optional(status).map(|()| id))
+        self.reap(which, options | WEXITED, used)?
+            .map_or(Ok(0), |(id, _, status)| to.write_optional(status).map(|()| id))
     }
 
     pub(crate) fn waitid(
@@ -190,7 +197,7 @@ impl Kernel {
 
         let ended = self.reap(which, options | when(!may_wait, WNOHANG), used)?;
         require(ended.is_some() || options & WNOHANG != 0, EAGAIN)?;
-        to.write_optional(ended.map(|(id, status)| child_info(id, status)).unwrap_or_default())
+        to.write_optional(ended.map(child_info).unwrap_or_default())
     }
 
     pub(crate) fn open_process(&mut self, id: Id, flags: u32) -> Answer {
@@ -246,7 +253,7 @@ impl Kernel {
         // The first process leads a group only because its parent is outside.
         let id = self.process_id();
         let is_leader = self.process().session == id
-            || id != FIRST_PROCESS && self.processes.values().any(|other| other.group == id);
+            || id != self.first_process() && self.processes.values().any(|other| other.group == id);
         require(!is_leader, EPERM)?;
         let process = self.process();
         (process.group, process.session) = (id, id);

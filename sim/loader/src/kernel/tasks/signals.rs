@@ -27,9 +27,10 @@ impl Kernel {
         self.processes[&process].actions.get(&signal).copied().unwrap_or_default()
     }
 
-    /// Without a terminal, the signals of job control do nothing by default.
+    /// Without a terminal, the signals of job control do nothing by default. Process 1 gets only the signals that it handles.
     fn is_ignored(&self, process: Id, signal: u32) -> bool {
         match self.action(process, signal).handler {
+            Action::DEFAULT if process == INIT => true,
             Action::DEFAULT => matches!(signal, SIGCHLD | SIGCONT..=SIGTTOU | SIGURG | SIGWINCH),
             handler => handler == Action::IGNORE,
         }
@@ -95,35 +96,43 @@ impl Kernel {
 
     /// What the current process sends: the given `siginfo_t`, or that of a plain `kill`.
     pub(crate) fn own_signal(&self, signal: u32, given: Ptr<SignalInfo>) -> Answer<SignalInfo> {
-        Ok(SignalInfo {
-            signal,
-            ..given.optional()?.unwrap_or(SignalInfo::new(signal, SI_USER as i32, self.process_id()))
-        })
+        Ok(SignalInfo { signal, ..given.optional()?.unwrap_or(self.plain_signal(signal)) })
+    }
+
+    fn plain_signal(&self, signal: u32) -> SignalInfo {
+        SignalInfo { user: self.credentials().user.real, ..SignalInfo::new(signal, SI_USER as i32, self.process_id()) }
     }
 
     /// Signals the current thread.
     pub(crate) fn raise(&mut self, signal: u32) {
-        let _ = self.signal_thread(self.current, SignalInfo::new(signal, SI_USER as i32, self.process_id()));
+        let _ = self.signal_thread(self.current, self.plain_signal(signal));
     }
 
     /// Sends a signal from the world.
     pub(crate) fn signal_all(&mut self, signal: u32) {
         for id in self.processes.keys().copied().collect::<Vec<_>>() {
-            let _ = self.signal_process(id, SignalInfo::new(signal, SI_USER as i32, INIT));
+            let _ = self.signal_process(id, SignalInfo::new(signal, SI_USER as i32, self.outside()));
         }
     }
 
+    /// Sends a signal as a container engine does.
+    pub(crate) fn signal_first(&mut self, signal: u32) {
+        let _ = self.signal_process(self.first_process(), SignalInfo::new(signal, SI_USER as i32, self.outside()));
+    }
+
     pub(crate) fn kill(&mut self, whom: i32, signal: u32, given: Ptr<SignalInfo>) -> Answer<()> {
-        require(whom != INIT as i32, EPERM)?;
+        require(whom != INIT as i32 || self.command.is_init, EPERM)?;
         let (info, own) = (self.own_signal(signal, given)?, self.process_id());
         let id = if whom == 0 { self.process().group } else { whom.unsigned_abs() };
         let targets = self.processes.iter().filter(|(other, process)| match whom {
             1.. => **other == self.threads.get(id).map_or(id, |thread| thread.process),
-            -1 => **other != own,
+            -1 => ![own, INIT].contains(other),
             _ => process.group == id,
         });
-        let targets: Vec<Id> = targets.map(|(id, _)| *id).collect();
+        let mut targets: Vec<Id> = targets.map(|(id, _)| *id).collect();
         require(!targets.is_empty(), ESRCH)?;
+        targets.retain(|id| self.credentials().may_signal(self.credentials_of(*id)));
+        require(!targets.is_empty() || whom == -1, EPERM)?;
         targets.into_iter().try_for_each(|id| self.signal_process(id, info))
     }
 

@@ -55,6 +55,7 @@ impl Kernel {
             clear_id: if has(CLONE_CHILD_CLEARTID) { child_id } else { 0 },
             store_id: if has(CLONE_CHILD_SETTID) { child_id } else { 0 },
             name: parent.name.clone(),
+            credentials: parent.credentials.clone(),
             controls: parent.controls.clone(),
             nice: parent.nice,
             policy: parent.policy,

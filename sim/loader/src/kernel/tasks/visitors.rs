@@ -1,8 +1,7 @@
-//! What a user does to look inside a guest: a signal, or a shell beside its processes.
+//! What looks inside a guest: a signal, or a command beside its processes, such as a shell or a health check.
 
 use crate::kernel::prelude::*;
 
-const SHELL: &[u8] = b"/bin/sh";
 /// Linux has no call with this number. It stands for the `exec` of a visitor.
 const START: u32 = u32::MAX;
 /// As a shell reports a missing program.
@@ -11,7 +10,8 @@ const NOT_FOUND: u8 = 127;
 pub(crate) struct Visitor {
     /// By which the world refers to it.
     number: u32,
-    line: Vec<u8>,
+    /// Separated by zeros.
+    arguments: Vec<u8>,
 }
 
 impl Kernel {
@@ -23,17 +23,17 @@ impl Kernel {
             self.signal_all(signal);
         }
         for id in prepared {
-            let _ = self.signal_process(id, SignalInfo::new(signal, SI_USER as i32, INIT));
+            let _ = self.signal_process(id, SignalInfo::new(signal, SI_USER as i32, self.outside()));
         }
     }
 
     /// Adds a process in a session of its own. Until its `exec`, it borrows the memory of the first one, as after a `vfork`.
-    pub(crate) fn admit_visitor(&mut self, number: u32, line: Vec<u8>, folder: Vec<u8>) {
+    pub(crate) fn admit_visitor(&mut self, number: u32, arguments: Vec<u8>) {
         let context = self.threads.iter().next().expect("a guest has no thread").1.context.clone();
-        self.add_process(self.last_id + 1, folder, context);
+        self.add_process(self.last_id + 1, context);
         self.thread().streams = self.scheduler.streams.for_child();
         self.process().session = self.current;
-        self.visitors.insert(self.current, Visitor { number, line });
+        self.visitors.insert(self.current, Visitor { number, arguments });
 
         self.call = Call { number: START, ..Call::default() };
         let _ = self.block::<()>(Wait::BackOff, clock::now());
@@ -42,16 +42,27 @@ impl Kernel {
 
     /// `None` unless the current call is the first one of a visitor.
     pub(crate) fn start_visitor(&mut self) -> Option<Answer> {
-        let Visitor { line, .. } = self.visitors.get(&self.current).filter(|_| self.call.number == START)?;
-        let arguments = vec![b"sh".to_vec(), b"-c".to_vec(), line.clone()];
-        let variables = self.processes[&FIRST_PROCESS].launch.variables.split(|byte| *byte == 0);
-        let variables: Vec<Vec<u8>> = variables.filter(|text| !text.is_empty()).map(<[u8]>::to_vec).collect();
+        if self.call.number != START {
+            return None;
+        }
+        let visitor = self.visitors.get(&self.current)?;
+        let arguments: Vec<Vec<u8>> = visitor.arguments.split(|byte| *byte == 0).map(<[u8]>::to_vec).collect();
 
-        Some(match self.execute(SHELL, arguments, &variables) {
+        Some(match self.start_command(&arguments) {
             Ok(()) => Err(NO_RESULT),
-            Err((BLOCKED, _)) => Err(BLOCKED),
-            Err((_, file)) => {
-                self.output([b"cannot start ", &file[..], b"\n"].concat());
+            Err(None) => Err(BLOCKED),
+            Err(Some(cause)) => {
+                self.output(
+                    [
+                        b"cannot start ",
+                        &arguments[0][..],
+                        b": ",
+                        cause.as_bytes(),
+                        b"
+",
+                    ]
+                    .concat(),
+                );
                 self.exit_group(NOT_FOUND)
             }
         })
