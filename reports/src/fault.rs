@@ -30,7 +30,8 @@ pub(crate) fn merged(faults: &[FaultLine]) -> Vec<FaultLine> {
 
 /// Whether this step is ordinary work of operators or clients, so that nothing has to recover from it.
 pub(crate) fn is_operation(fault: &FaultLine) -> bool {
-    const OPERATIONS: [&str; 17] = [
+    const OPERATIONS: [&str; 18] = [
+        "shape-input",
         "upgrade-features",
         "join-group",
         "leave-group",
@@ -132,6 +133,11 @@ fn without_point(fault: &FaultLine, timeline: &Timeline) -> String {
         "refuse-requests" => format!("requests are refused: {}", fault.target),
         "cut-connection" => format!("a message from {target} is lost, and its connection breaks"),
         "delay-message" => format!("a message from {target} is late"),
+        "split-message" => format!("the second half of a message from {target} is late"),
+        "break-connection" => format!("a connection breaks, with {target}"),
+        "refuse-connections" => format!("new connections to {target} are refused"),
+        "ignore-connections" => format!("new connections to {target} get no answer"),
+        "shape-input" => format!("the input has {target}"),
         "rebalance" => format!("{target} joins the group"),
         "skip-time" => format!("the cluster skips {target}"),
         "crash" | "crash-client" | "crash-producer" => verb("crashes", "crash"),

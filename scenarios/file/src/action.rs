@@ -6,7 +6,9 @@
 use super::arguments::*;
 use super::body::Body;
 use super::cluster::Topic;
+use super::connections::BreakConnection;
 use super::event::Event;
+use super::input_shapes::ShapeInput;
 use super::nemesis_rule::*;
 use super::node_edits::{DamageFile, LimitFiles, Reconfigure};
 use super::outside::MessageDelay;
@@ -222,6 +224,16 @@ actions! {
     "slow-command" SlowCommand(CommandDelays) [] Nothing "only with a simulated application: its timers are late and its threads stall, as on a busy machine; `delays` are those of `delay-threads`, for Java";
     "cut-connection" CutConnection(NoArguments) [] Nothing "only at the event `message`: that message between two services is lost, and its connection is reset";
     "delay-message" DelayMessage(MessageDelay) [] Nothing "only at the event `message`: that message between two services arrives late";
+    "split-message" SplitMessage(MessageDelay) [] Nothing
+        "only at the event `message`: the second half of that message arrives late";
+    "break-connection" BreakConnection(BreakConnection) [] Nothing
+        "only at the event `message`: its connection is reset, is closed or goes silent, also within the message";
+    "refuse-connections" RefuseConnections(CommandPause) [] Nothing
+        "only with a system: new connections from other services to the service are refused";
+    "ignore-connections" IgnoreConnections(CommandPause) [] Nothing
+        "only with a system: new connections from other services to the service get no answer, so `connect` hangs";
+    "shape-input" ShapeInput(ShapeInput) [] Nothing
+        "only at 0s, with `--feed` or `--copies`: the input gets the offsets of a topic in production";
     "rebalance" Rebalance(NoArguments) [] Nothing "only with an application: one more member joins its group, reads nothing, and leaves";
     "skip-time" SkipTime(SkipTime) [] Nothing "only with an application: time passes at full speed in the cluster, which receives nothing from it; a simulated application is paused";
     "heal" Heal(NoArguments) [] Nothing "every fault ends now";
@@ -275,6 +287,7 @@ impl Action {
             | Action::ReplaceCommand(fault)
             | Action::PowerOffCommand(fault) => fault.instance,
             Action::PauseCommand(fault) | Action::IsolateCommand(fault) => fault.instance,
+            Action::RefuseConnections(fault) | Action::IgnoreConnections(fault) => fault.instance,
             Action::SlowCommand(fault) => fault.of.instance,
             _ => None,
         }
@@ -289,6 +302,7 @@ impl Action {
             | Action::ReplaceCommand(fault)
             | Action::PowerOffCommand(fault) => fault.service.as_deref(),
             Action::PauseCommand(fault) | Action::IsolateCommand(fault) => fault.service.as_deref(),
+            Action::RefuseConnections(fault) | Action::IgnoreConnections(fault) => fault.service.as_deref(),
             Action::SlowCommand(fault) => fault.of.service.as_deref(),
             _ => None,
         }

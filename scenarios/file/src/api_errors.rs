@@ -2,6 +2,9 @@
 //!
 //! An error for a defective record, such as `INVALID_RECORD`, is not among them: a correct application may skip that record. Nor is
 //! `TOPIC_AUTHORIZATION_FAILED`: librdkafka then refuses further records, which ends a program before it can show its mistake.
+//!
+//! A broker answers any request with `UNKNOWN_SERVER_ERROR` after an unexpected exception. Only the row of Produce
+//! lists it, because a hunt has a separate run with this error for all other APIs.
 
 use broker_types::ErrorCode::{self, *};
 
@@ -45,7 +48,7 @@ pub const API_ERRORS: &[ApiErrors] = &[
     row("ShareGroupHeartbeat", OF_NEWER_MEMBERS, MOVED),
     row("ShareFetch", OF_SHARES, &[]),
     row("ShareAcknowledge", OF_SHARES, &[]),
-    row("OffsetCommit", &[LOADING, UnknownMemberId], MOVED),
+    row("OffsetCommit", &[LOADING, UnknownMemberId, RebalanceInProgress], MOVED),
     row("OffsetFetch", &[LOADING, NotCoordinator], &[]),
     row("InitProducerId", &[LOADING], MOVED),
     row("AddPartitionsToTxn", OF_TRANSACTIONS, MOVED),

@@ -7,7 +7,7 @@
 //! | file | contents |
 //! |---|---|
 //! | action.rs | the table of all faults and operations |
-//! | arguments.rs outside.rs nemesis_rule.rs | their arguments in a `[[step]]` and in a `[[nemesis]]` |
+//! | arguments.rs outside.rs connections.rs input_shapes.rs nemesis_rule.rs | their arguments |
 //! | scenario.rs cluster.rs run.rs workload.rs config_value.rs limits.rs | the other types |
 //! | quantity.rs units.rs target.rs partition_name.rs predicate.rs marks.rs event.rs api.rs | values that are written as strings |
 //! | read.rs read_action.rs body.rs read_workload.rs read_values.rs table.rs references.rs clients.rs words.rs | reading |
@@ -28,12 +28,14 @@ mod client_settings;
 mod clients;
 mod cluster;
 mod config_value;
+mod connections;
 mod crashes;
 mod described;
 mod diagnostics;
 mod document;
 mod event;
 mod given;
+mod input_shapes;
 mod internal_topics;
 mod kafka_configs;
 mod kept;
@@ -83,12 +85,14 @@ pub use catalog::{CatalogEntry, Loaded, check, find, list_catalog, nearest_name,
 pub use clients::ClientKind;
 pub use cluster::{Cluster, Config, Omitted, Topic};
 pub use config_value::ConfigValue;
+pub use connections::{BreakConnection, ConnectionEnd, MessagePoint};
 pub use described::is_simulated;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 pub use document::{Field, Node};
 pub use event::DISK_POINTS;
 pub use event::{Event, EventKind};
 pub use given::Given;
+pub use input_shapes::{InputShape, ShapeInput};
 pub use kafka_configs::is_usable_setting;
 pub use kafka_configs::{ConfigKey, ConfigScope, config_keys};
 pub use kept::kept_names;

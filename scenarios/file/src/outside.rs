@@ -13,9 +13,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The actions that hit outside clients or their command.
-pub const OUTSIDE_ACTIONS: [&str; 13] = [
+pub const OUTSIDE_ACTIONS: [&str; 18] = [
     "cut-connection",
     "delay-message",
+    "split-message",
+    "break-connection",
+    "refuse-connections",
+    "ignore-connections",
+    "shape-input",
     "hold-requests",
     "refuse-requests",
     "kill-command",

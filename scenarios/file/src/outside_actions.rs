@@ -1,7 +1,7 @@
 //! Constructors of the actions that hit an application. Other crates cannot build their non-exhaustive arguments.
 
 use super::{Action, Api, CommandDelays, CommandDown, CommandPause, HoldRequests, MessageDelay, RefuseRequests};
-use super::{SimDuration, SkipTime, ThreadDelays};
+use super::{InputShape, ShapeInput, SimDuration, SkipTime, ThreadDelays};
 use broker_types::ErrorCode;
 
 #[doc(hidden)]
@@ -46,5 +46,13 @@ impl Action {
 
     pub fn delay_message(by: SimDuration) -> Self {
         Action::DelayMessage(MessageDelay { by })
+    }
+
+    pub fn split_message(by: SimDuration) -> Self {
+        Action::SplitMessage(MessageDelay { by })
+    }
+
+    pub fn shape_input(by: InputShape) -> Self {
+        Action::ShapeInput(ShapeInput { by })
     }
 }

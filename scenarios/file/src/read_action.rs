@@ -57,6 +57,10 @@ pub(super) fn read_step<'a>(item: &Value<'a>, run: &Run, references: &References
         if let Some((trigger, action)) = trigger.as_ref().zip(action.as_ref()) {
             super::services::check(&value, trigger, action);
         }
+        let is_later = trigger.as_ref().is_some_and(|trigger| *trigger != Trigger::At(SimDuration::default()));
+        if matches!(action, Some(Action::ShapeInput(_))) && is_later {
+            value.contradicts("the input is shaped before the application starts", "write `at = \"0s\"`");
+        }
         if let Some(Action::CreateTopic(topic)) = &action {
             references.topics.borrow_mut().push(topic.clone());
         }

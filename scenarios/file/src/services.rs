@@ -26,6 +26,9 @@ const OF_HOSTS: [&str; 17] = [
     "clock-freeze",
 ];
 
+/// The actions that hit the message which fires their step.
+const OF_MESSAGES: [&str; 4] = ["cut-connection", "delay-message", "split-message", "break-connection"];
+
 fn targeted(action: &Action) -> Vec<String> {
     let name = |target: &mut Target| if let Target::Service(name) = target { Some(name.clone()) } else { None };
     action.clone().targets_mut().into_iter().filter_map(name).collect()
@@ -34,7 +37,7 @@ fn targeted(action: &Action) -> Vec<String> {
 /// Reports an action that cannot be combined with its trigger, or with a service.
 pub(super) fn check(value: &Value<'_>, trigger: &Trigger, action: &Action) {
     let (word, is_on_message) = (action.word(), matches!(trigger, Trigger::On(on) if on.event == EventKind::Message));
-    if matches!(action, Action::CutConnection(_) | Action::DelayMessage(_)) && !is_on_message {
+    if OF_MESSAGES.contains(&word) && !is_on_message {
         let help = "let the step fire with `on = { event = \"message\", from = \"db\", to = \"billing\" }`";
         value.contradicts(format!("`{word}` needs a message"), help);
     }
@@ -61,6 +64,8 @@ impl Step {
     }
 
     pub(super) fn needs_services(&self) -> bool {
-        !self.services().is_empty() || matches!(&self.trigger, Trigger::On(on) if on.event == EventKind::Message)
+        !self.services().is_empty()
+            || matches!(self.action, Action::RefuseConnections(_) | Action::IgnoreConnections(_))
+            || matches!(&self.trigger, Trigger::On(on) if on.event == EventKind::Message)
     }
 }

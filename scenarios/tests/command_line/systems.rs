@@ -1,5 +1,7 @@
 //! Named services: a client that repeats each row until a store has confirmed it.
 
+mod connections;
+
 use crate::user::User;
 use std::process::Command;
 

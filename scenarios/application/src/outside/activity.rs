@@ -95,6 +95,8 @@ pub(crate) struct Activity {
     pub(super) is_feeding: bool,
     /// With `--rate`, the records of the input that are not in their topic yet.
     pub(super) unfed: usize,
+    /// The offsets that the steps `shape-input` have added to the input.
+    pub(super) padding: Vec<super::input::Padding>,
     /// The check has begun. Its requests are not those of the application.
     pub(super) is_checking: bool,
     /// The end of what its latest process has printed.

@@ -70,10 +70,10 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, o
     if completion.is_some() {
         outside.activity().first_offsets = scene.shared.view(|view| FirstOffsets::new(goal, view, commands.count()));
     }
-    let backlog = goal
-        .feed
-        .as_ref()
-        .map(|feed| scene.shared.view(|view| Backlog::new(feed, view, goal.copies().is_some(), outside.is_system())));
+    let backlog = goal.feed.as_ref().map(|feed| {
+        let feed = feed.padded(&outside.activity().padding);
+        scene.shared.view(|view| Backlog::new(&feed, view, goal.copies().is_some(), outside.is_system()))
+    });
     let mut bridge = Bridge {
         picture: Picture::default(),
         check: Check::new(commands.count(), goal.has_check),

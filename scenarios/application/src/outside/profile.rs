@@ -57,8 +57,9 @@ impl Profile {
     pub(crate) fn met(&self, faults: &[FaultLine]) -> Vec<String> {
         let has_met = |fault: &&FaultLine| {
             let end = if SUDDEN.contains(&fault.kind.as_str()) { fault.from } else { fault.to.unwrap_or(fault.from) };
-            fault.effects.values().any(|count| *count > 0)
-                && self.spans.iter().any(|(from, to)| *from <= end && fault.from <= *to)
+            let overlaps = self.spans.iter().any(|(from, to)| *from <= end && fault.from <= *to);
+            // The input keeps its shape for the whole run.
+            fault.effects.values().any(|count| *count > 0) && (overlaps || fault.kind == "shape-input")
         };
         faults.iter().filter(has_met).map(|fault| fault.kind.clone()).collect()
     }

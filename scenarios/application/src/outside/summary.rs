@@ -214,7 +214,10 @@ impl Outside {
             _ if activity.unfed > 0 => format!("the run ended before --rate had written {}", of_input(activity.unfed)),
             _ if activity.backlog.awaits_input() => "the input stayed empty".to_owned(),
             _ if activity.backlog.unread() > 0 && goal.copies().is_none() && has_command => {
-                format!("the application ended without reading {}", of_input(activity.backlog.unread()))
+                // In a shaped input, offsets do not count records.
+                let is_counted = activity.padding.is_empty();
+                let unread = if is_counted { of_input(activity.backlog.unread()) } else { "all its input".to_owned() };
+                format!("the application ended without reading {unread}")
             }
             _ => return None,
         })

@@ -18,7 +18,7 @@ const HEADINGS: [(&str, &str); 6] = [
         "Your application",
         "-- simulated system compose service images check topic copies expect feed rate input records null-marker",
     ),
-    ("Your application", "instances restarts quiet-time time-limit no-kills tls user"),
+    ("Your application", "instances restarts quiet-time time-limit no-kills plain-input tls user"),
     ("Your application", "input-format burst never-commits changes-values date no-file-flags"),
     ("Inspect the run", "files signal exec calls output on"),
 ];

@@ -96,6 +96,10 @@ pub struct HuntArgs {
     /// transactions.
     #[arg(long)]
     pub no_kills: bool,
+    /// Keeps the input at consecutive offsets from 0. By default, some runs give it the offsets that a topic has after
+    /// retention, compaction and transactions.
+    #[arg(long)]
+    pub plain_input: bool,
     /// Starts no more runs after the first failure.
     #[arg(long)]
     pub fail_fast: bool,

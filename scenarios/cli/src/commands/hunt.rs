@@ -85,6 +85,7 @@ fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
         dir: args.out.clone().unwrap_or("target/trial".into()),
         may_restart: (given.copies.is_some() || !given.feeding.feed.is_empty() || args.programs.file().is_some())
             && !args.no_kills,
+        may_shape_input: !args.plain_input,
         signal,
         deadline: Duration::MAX,
         guide: None,
@@ -112,7 +113,8 @@ fn plan(hunter: &Hunter, args: &HuntArgs) -> Plan {
 fn open_shard(hunter: &Hunter, plan: &Plan, args: &HuntArgs, common: &Common) -> Result<Writer, ExitCode> {
     // Shards belong together only if they draw the same faults for the same command. The path of their Kafka may differ.
     let (_, arguments) = RunSpec { scenario: Scenario::default(), ..hunter.base.clone() }.command_around_name();
-    let mut header = Header::of(plan, &format!("{} {arguments}", hunter.may_restart))
+    let plain = if hunter.may_shape_input { "" } else { " plain" };
+    let mut header = Header::of(plan, &format!("{}{plain} {arguments}", hunter.may_restart))
         .map_err(|error| super::refuse(&error.to_string()))?;
     header.plan.is_hunt = true;
     super::shards::open(&hunter.dir, &header, &hunter.base.clients, (&args.ci, common), drop)

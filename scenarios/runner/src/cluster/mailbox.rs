@@ -2,7 +2,7 @@
 
 use broker_types::{ErrorCode, NodeId};
 use reports::FaultLine;
-use scenarios_file::{Scenario, Step};
+use scenarios_file::{BreakConnection, InputShape, Scenario, Step};
 use sim::{HostId, SimTime};
 use std::collections::BTreeMap;
 use std::task::Waker;
@@ -74,10 +74,18 @@ pub enum Interference {
     Skip(Duration),
     /// A member joins and leaves.
     Rebalance,
-    /// The message between services with this number is lost, with its connection.
-    CutAt(u64),
+    /// A connection between services ends at the message with this number.
+    Break(u64, BreakConnection),
     /// That message waits.
     Delay(u64),
+    /// The second half of that message waits.
+    Split(u64),
+    /// New connections from other services to the instance fail at once.
+    RefuseConnections,
+    /// New connections from other services to the instance get no answer.
+    IgnoreConnections,
+    /// The input was written in a shape, before the application started.
+    Shape,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -103,7 +111,11 @@ impl OutsideFault {
             Interference::Isolate => "commands cut off",
             Interference::Slow { .. } => "commands slowed",
             Interference::Rebalance => "members joined",
-            Interference::CutAt(_) => "connections cut",
+            Interference::Break(..) => "connections cut",
+            Interference::Split(_) => "messages split",
+            Interference::RefuseConnections => "connections refused",
+            Interference::IgnoreConnections => "connection attempts ignored",
+            Interference::Shape => "inputs shaped",
             Interference::Delay(_) => "messages delayed",
             Interference::Skip(_) => "times skipped",
         }
@@ -121,6 +133,8 @@ pub struct BridgeMailbox {
     pub bridge: Option<Waker>,
     /// In the order of their start.
     pub faults: Vec<OutsideFault>,
+    /// The shapes that the input has got, until their steps fire.
+    pub input_shapes: Vec<InputShape>,
     /// The first request with which an outside client joined a group.
     pub join: Option<broker_wire::Request>,
     /// When the first client connected.

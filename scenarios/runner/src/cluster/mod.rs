@@ -271,6 +271,12 @@ impl Shared {
         self.view(View::check_predicates);
     }
 
+    /// Records that only markers and aborted records follow `end` in a partition of an application's input.
+    #[doc(hidden)]
+    pub fn note_last_record(&self, partition: TopicIdPartition, end: broker_types::Offset) {
+        self.with(|inner| inner.view.note_last_record(partition, end));
+    }
+
     /// Counts an error that a producer got.
     pub fn refused(&self, code: ErrorCode) {
         self.with(|inner| {

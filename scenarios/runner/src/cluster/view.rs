@@ -95,6 +95,11 @@ pub struct View {
     /// The highest log start that a replica of each partition has reported.
     #[doc(hidden)]
     pub log_starts: BTreeMap<TopicIdPartition, Offset>,
+    /// The offset up to which each replica has compacted its log.
+    #[doc(hidden)]
+    pub cleaned: LeanMap<(NodeId, TopicIdPartition), Offset>,
+    /// The markers and aborted records at the end of an application's input. Most consumers never commit them.
+    after_last_record: LeanMap<TopicIdPartition, std::ops::Range<Offset>>,
     /// The log directory of each replica, on brokers with several.
     pub(super) directories: LeanMap<(NodeId, TopicIdPartition), u32>,
     /// Brokers whose current process goes on without one of its log directories.
@@ -213,6 +218,9 @@ impl View {
                 let lags = self.positions.get(&GroupId::from(group.as_str()))?.iter().filter_map(|(id, position)| {
                     let state = self.partitions.get(id).filter(|state| !state.replicas.is_empty())?;
                     let end = state.logs.values().map(|log| log.high_watermark).max()?;
+                    if self.after_last_record.get(id).is_some_and(|rest| rest.start <= *position && end <= rest.end) {
+                        return None;
+                    }
                     Some(count(end.0 - self.log_starts.get(id).map_or(position, |start| start.max(position)).0))
                 });
                 Some(lags.sum())
@@ -240,6 +248,13 @@ impl View {
             Some(((kind, name.to_owned()), TopicIdPartition { topic, partition }))
         });
         all.lean_collect()
+    }
+
+    /// Records that a consumer gets no record from `end` to the present end of a partition, so that this is no lag.
+    pub(super) fn note_last_record(&mut self, partition: TopicIdPartition, end: Offset) {
+        let logs = self.partitions.get(&partition).into_iter().flat_map(|state| state.logs.values());
+        let log_end = logs.map(|log| log.log_end).max().unwrap_or(end);
+        self.after_last_record.insert(partition, end..log_end);
     }
 
     /// Counts a record that was acknowledged to its producer.
@@ -444,7 +459,11 @@ impl View {
                 *start = fact.log_start.max(*start);
             }
             Observation::Expired(_) => self.mark(Mark::SegmentsExpired),
-            Observation::Cleaned(_) => self.mark(Mark::LogCleaned),
+            Observation::Cleaned(fact) => {
+                let until = self.cleaned.entry((node, fact.partition)).or_default();
+                *until = fact.until.max(*until);
+                self.mark(Mark::LogCleaned);
+            }
             Observation::SnapshotLoaded(fact) if fact.replaces_log => {
                 let log = self.partitions.entry(fact.partition).or_default().logs.entry(node).or_default();
                 (log.log_end, log.high_watermark) = (fact.end, fact.end);

@@ -6,7 +6,7 @@ use crate::nemesis::ScheduledStep;
 use rand_core::Rng;
 use reports::FaultLine;
 use reports::hit::{Client, Messages};
-use scenarios_file::{Action, OUTSIDE_ACTIONS, RefuseRequests};
+use scenarios_file::{Action, BreakConnection, ConnectionEnd, MessagePoint, OUTSIDE_ACTIONS, RefuseRequests};
 use sim::NetworkFault;
 use std::time::Duration;
 
@@ -53,7 +53,18 @@ impl Faults<'_> {
                 (Interference::Pause, command, step.lasts)
             }
             Action::IsolateCommand(_) => (Interference::Isolate, command, step.lasts),
-            Action::CutConnection(_) => (Interference::CutAt(message), way, Some(Duration::ZERO)),
+            Action::CutConnection(_) => {
+                let reset = BreakConnection::new(ConnectionEnd::Reset, MessagePoint::Start);
+                (Interference::Break(message, reset), way, Some(Duration::ZERO))
+            }
+            Action::BreakConnection(fault) => {
+                let target = format!("{} a message from {way}", fault.phrase());
+                (Interference::Break(message, *fault), target, Some(Duration::ZERO))
+            }
+            Action::SplitMessage(delay) => (Interference::Split(message), way, Some(delay.by.0)),
+            Action::RefuseConnections(_) => (Interference::RefuseConnections, command, step.lasts),
+            Action::IgnoreConnections(_) => (Interference::IgnoreConnections, command, step.lasts),
+            Action::ShapeInput(shape) => (Interference::Shape, shape.by.phrase(), Some(Duration::ZERO)),
             Action::DelayMessage(delay) => (Interference::Delay(message), way, Some(delay.by.0)),
             Action::Rebalance(_) => (Interference::Rebalance, "a member that reads nothing".to_owned(), None),
             Action::SkipTime(skip) => (Interference::Skip(skip.by.0), skip.by.to_string(), Some(skip.by.0)),
@@ -66,11 +77,15 @@ impl Faults<'_> {
             Action::HoldRequests(fault) => hit.messages = of_api(fault.api),
             Action::RefuseRequests(fault) => hit.messages = of_api(fault.api),
             Action::CutConnection(_) | Action::DelayMessage(_) | Action::Rebalance(_) | Action::SkipTime(_) => {}
+            Action::BreakConnection(_) | Action::SplitMessage(_) | Action::ShapeInput(_) => {}
             _ => hit.client = Some(name.map_or(Client::Command, Client::Instance)),
         }
 
         self.records[record].outside = Some(self.cluster.shared.mailbox(|mailbox| {
-            mailbox.faults.push(OutsideFault { what, instance, is_new: true, ended: None, hits: 0 });
+            // A shape has had its effect already, if the input could get that shape.
+            let shaped = mailbox.input_shapes.extract_if(.., |shape| *action == Action::shape_input(*shape));
+            let hits = u64::from(shaped.count() > 0);
+            mailbox.faults.push(OutsideFault { what, instance, is_new: true, ended: None, hits });
             mailbox.wake_bridge();
             mailbox.faults.len() - 1
         }));

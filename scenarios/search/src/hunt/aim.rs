@@ -7,7 +7,7 @@ use crate::swarm::Dice;
 use broker_types::ErrorCode;
 use broker_wire::ApiKey::{self, *};
 use scenarios_application::outside::Profile;
-use scenarios_file::{Action, Event, EventKind, Scenario, SimDuration, Step, Trigger};
+use scenarios_file::{Action, Event, EventKind, InputShape, Scenario, SimDuration, Step, Trigger};
 use std::time::Duration;
 
 pub(super) const WRITES: [ApiKey; 1] = [Produce];
@@ -25,6 +25,8 @@ pub(super) struct Subject {
     pub(super) system: System,
     /// It has only the cluster and the topics.
     pub(super) scenario: Scenario,
+    /// The shapes of the input under which a correct application has the same result.
+    pub(super) shapes: Vec<InputShape>,
     pub(super) may_restart: bool,
     pub(super) is_simulated: bool,
     /// Of a fault of the cluster.

@@ -1,6 +1,7 @@
 //! The faults of one run. The runs take all kinds in turn, so that a short hunt has each.
 
 use super::aim::{Draw, Episode, Moment, Subject, WORK};
+use super::episodes::is_fatal;
 use super::lengths::SHORT;
 use crate::swarm::{Dice, passing};
 use broker_wire::ApiKey::{Fetch, Metadata};
@@ -16,7 +17,24 @@ pub(super) fn traffic(turn: u64, count: usize) -> usize {
     (turn + 2 * (turn / ROUND) + turn / 50) as usize % count
 }
 
+/// The input has all its shapes in one of so many turns. In the first 50 turns, these have a backlog.
+const SHAPED_EVERY: u64 = 18;
+/// The first of these turns. It kills the application after a commit, so a new process also has to find its position.
+const FIRST_SHAPED: u64 = 4;
+
 pub(super) fn steps(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
+    let mut steps = faults(seed, turn, subject);
+    if turn % SHAPED_EVERY == FIRST_SHAPED {
+        steps.extend(shapes(subject));
+    }
+    steps
+}
+
+fn shapes(subject: &Subject) -> Episode {
+    subject.shapes.iter().map(|shape| crate::steps::at(SimDuration::default(), Action::shape_input(*shape))).collect()
+}
+
+fn faults(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
     let mut draw = Draw { dice: Dice::new(seed, "hunt"), subject };
     let in_turn = |all: &[Episode], turn: u64| Some(all[turn.checked_rem(all.len() as u64)? as usize].clone());
 
@@ -34,7 +52,6 @@ pub(super) fn steps(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
     steps.extend(first.iter().cloned());
 
     // A fatal error means that the request had no effect. That can be false if another fault has caused a retry.
-    let is_fatal = |step: &Step| matches!(&step.action, Action::RefuseRequests(fault) if !fault.error.is_retriable());
     if of_system.is_some() || steps.iter().any(is_fatal) {
         return steps;
     }
@@ -53,7 +70,8 @@ pub(super) fn steps(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
 /// The kinds of fault that a longer hunt is sure to draw, if its cluster allows them.
 pub(super) fn kinds(subject: &Subject) -> Vec<&'static str> {
     let mut draw = Draw { dice: Dice::new(0, "kinds"), subject };
-    let episodes = [draw.episodes(), subject.system.episodes(&mut draw.dice, subject.may_restart)].concat();
+    let mut episodes = [draw.episodes(), subject.system.episodes(&mut draw.dice, subject.may_restart)].concat();
+    episodes.push(shapes(subject));
     episodes.iter().flatten().map(|step| step.action.word()).chain(passing::words()).chain(["power-loss"]).collect()
 }
 

@@ -2,12 +2,14 @@
 
 use super::aim::Moment::{Request, Response};
 use super::aim::{COMMITS, Draw, Episode, WORK, WRITES};
-use super::lengths::{BEYOND_DELIVERY, BEYOND_SESSION, DOWN, GRACE, LONG_OUTAGE, SHORT, WITHIN_TRANSACTION};
+use super::lengths::{
+    BEYOND_DELIVERY, BEYOND_SESSION, DOWN, GRACE, LONG_OUTAGE, QUICK_RESTART, SHORT, WITHIN_TRANSACTION,
+};
 use crate::steps::{self, command_down, command_pause};
-use broker_types::ErrorCode::{NotEnoughReplicas, NotLeaderOrFollower};
+use broker_types::ErrorCode::{NotEnoughReplicas, NotLeaderOrFollower, RebalanceInProgress, UnknownServerError};
 use broker_wire::ApiKey::{self, *};
 use scenarios_file::{
-    API_ERRORS, Action, CommandDelays, NoArguments, RefuseRequests, RequestFault, SimDuration, Target,
+    API_ERRORS, Action, CommandDelays, NoArguments, RefuseRequests, RequestFault, SimDuration, Step, Target,
 };
 
 /// A kind of episode. `draw` returns `None` if the application sends no request that the episode needs.
@@ -40,7 +42,7 @@ const EPISODES: [Kind; 21] = [
     survivable(|draw| draw.lose_request_and_pause().map(|steps| draw.add_rebalance(steps))),
     with_restart(|draw| draw.rebalance()),
     survivable(|draw| draw.refuse_each(Refusal::Passing).map(|steps| draw.add_rebalance(steps))),
-    with_restart(|draw| draw.during_work(kill())),
+    with_restart(|draw| draw.refuse_each(Refusal::Unexpected)),
     with_restart(|draw| draw.refuse(&COMMITS, Refusal::Fatal)),
     survivable(|draw| draw.lose(Action::DropResponse, &COMMITS)),
     with_restart(|draw| draw.before(&WORK, Action::skip_time(DOWN))),
@@ -52,7 +54,7 @@ const EPISODES: [Kind; 21] = [
 ];
 
 /// Further episodes inside the simulated world. One at a request hits the instance that has sent it.
-const OF_GUESTS: [Kind; 12] = [
+const OF_GUESTS: [Kind; 13] = [
     survivable(|draw| draw.slow(true, false)),
     with_restart(|draw| draw.after(&COMMITS, power_off())),
     with_restart(|draw| draw.outlast_delivery()),
@@ -65,6 +67,7 @@ const OF_GUESTS: [Kind; 12] = [
     with_restart(|draw| draw.before(&WORK, Action::IsolateCommand(command_pause(BEYOND_SESSION)))),
     with_restart(|draw| draw.after(&WORK, power_off())),
     with_restart(|draw| draw.before(&WORK, Action::IsolateCommand(command_pause(WITHIN_TRANSACTION)))),
+    with_restart(|draw| draw.during_work(Action::KillCommand(command_down(QUICK_RESTART)))),
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -75,6 +78,13 @@ enum Refusal {
     AfterEffect,
     /// They pass it on to the application, or join their group again.
     Fatal,
+    /// The broker had an unexpected exception. Some clients stop for good, without ending their process.
+    Unexpected,
+}
+
+/// Whether the step returns an error that clients do not retry.
+pub(super) fn is_fatal(step: &Step) -> bool {
+    matches!(&step.action, Action::RefuseRequests(fault) if !fault.error.is_retriable())
 }
 
 pub(super) fn kill() -> Action {
@@ -108,15 +118,22 @@ impl Draw<'_> {
     }
 
     fn refuse(&mut self, apis: &[ApiKey], kind: Refusal) -> Option<Episode> {
-        let is_fatal = kind == Refusal::Fatal;
+        let is_fatal = matches!(kind, Refusal::Fatal | Refusal::Unexpected);
         let after_effect = kind == Refusal::AfterEffect;
         let mut pairs = Vec::new();
         for api in apis.iter().filter(|api| self.subject.uses(**api)) {
             let Some(row) = API_ERRORS.iter().find(|row| row.api == api.name()) else { continue };
+            if kind == Refusal::Unexpected {
+                // Writes get this error in another episode.
+                pairs.extend((*api != Produce).then_some((*api, UnknownServerError)));
+                continue;
+            }
             // A producer without a transactional id has no coordinator that could move.
             let in_doubt = if *api == InitProducerId && !self.subject.uses(EndTxn) { &[] } else { row.in_doubt };
             let errors = in_doubt.iter().chain(if after_effect { &[] } else { row.without_effect });
             let errors = errors.filter(|error| self.subject.can_get(*api, **error));
+            // Only the classic protocol stops a whole group for a rebalance.
+            let errors = errors.filter(|error| **error != RebalanceInProgress || self.subject.uses(JoinGroup));
             pairs.extend(errors.filter(|error| error.is_retriable() != is_fatal).map(|error| (*api, *error)));
         }
 

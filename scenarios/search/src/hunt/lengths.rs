@@ -6,6 +6,9 @@ use std::time::Duration;
 /// How long a stopped command stays down: until its sessions have ended. That time passes at full speed.
 pub(super) const DOWN: SimDuration = SimDuration::from_secs(50);
 
+/// A supervisor starts a killed command again while its former process is still a member of its group.
+pub(super) const QUICK_RESTART: SimDuration = SimDuration::from_secs(1);
+
 /// Longer than the default `request.timeout.ms` of clients, on their own clocks.
 pub(super) const LONG_OUTAGE: Duration = Duration::from_secs(35);
 

@@ -10,6 +10,7 @@ mod episodes;
 mod lengths;
 mod reduce;
 mod services;
+mod shapes;
 mod source;
 mod traffic;
 
@@ -41,6 +42,8 @@ pub struct Hunter {
     pub jobs: usize,
     /// Faults may end the command, which then starts again.
     pub may_restart: bool,
+    /// The input may get the offsets of a topic in production.
+    pub may_shape_input: bool,
     /// A Java application may get the agent.
     pub may_delay_threads: bool,
     /// The number of the signal that has arrived, or 0.
@@ -125,7 +128,7 @@ impl Hunter {
     /// Whether Kafka's clients cannot hide this fault from the application.
     fn may_end_command(&self, step: &Step) -> bool {
         let is_fatal = match &step.action {
-            Action::RefuseRequests(fault) => !fault.error.is_retriable(),
+            Action::RefuseRequests(_) => episodes::is_fatal(step),
             Action::PauseCommand(fault) | Action::IsolateCommand(fault) => {
                 self.guests() > 0
                     && [lengths::BEYOND_SESSION, lengths::WITHIN_TRANSACTION].map(Some).contains(&fault.lasts)
@@ -141,6 +144,7 @@ impl Hunter {
         parts.extend(
             [self.base.scenario.cluster.software.has_upgrade(), self.may_delay_threads].map(|flag| flag.to_string()),
         );
+        parts.extend((!self.may_shape_input).then(|| "plain input".to_owned()));
         if let ClientSpec::Simulated(application) = &self.base.clients {
             parts.extend(application.members.iter().filter_map(|member| member.service.clone()));
         }
@@ -154,7 +158,10 @@ impl Hunter {
 
         // Each start during an outage can fail again.
         let during_outage = (outage.as_secs() / AFTER_FAILURE.as_secs()) as u32;
-        let restarts = if steps.iter().any(|step| self.may_end_command(step)) { RESTARTS + during_outage } else { 0 };
+        // Each of several errors can end another process.
+        let errors = steps.iter().filter(|step| episodes::is_fatal(step)).count() as u32;
+        let allowed = RESTARTS + errors.saturating_sub(1) + during_outage;
+        let restarts = if steps.iter().any(|step| self.may_end_command(step)) { allowed } else { 0 };
 
         let mut clients = self.base.clients.clone();
         let allow = |own_restarts: &mut u32, time_limit: &mut Duration| {

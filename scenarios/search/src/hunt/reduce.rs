@@ -137,6 +137,7 @@ fn service_field(action: &mut Action) -> Option<&mut Option<String>> {
             Some(&mut fault.service)
         }
         Action::PauseCommand(fault) | Action::IsolateCommand(fault) => Some(&mut fault.service),
+        Action::RefuseConnections(fault) | Action::IgnoreConnections(fault) => Some(&mut fault.service),
         Action::SlowCommand(fault) => Some(&mut fault.of.service),
         _ => None,
     }

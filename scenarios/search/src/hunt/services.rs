@@ -1,16 +1,24 @@
 //! The faults of a system. They fire at the messages that its services sent to each other in a run without faults.
 
-use super::lengths::{BEYOND_SESSION, DOWN};
+use super::lengths::{BEYOND_SESSION, DOWN, LONG_OUTAGE};
 use crate::steps::{self, command_down, command_pause, node_fault};
 use crate::swarm::Dice;
 use scenarios_application::outside::Conversations;
-use scenarios_file::{Action, CommandDelays, CommandDown, CommandPause, Event, EventKind, NoArguments};
+use scenarios_file::ConnectionEnd::{Close, Reset, Silence};
+use scenarios_file::MessagePoint::{End, Middle, Start};
+use scenarios_file::{
+    Action, BreakConnection, CommandDelays, CommandDown, CommandPause, Event, EventKind, NoArguments,
+};
 use scenarios_file::{NodeFault, SimDuration, Step, Target};
 
 /// The protocols are unknown, so a fault comes at this many messages. One of them is then likely to be that of a commit.
 const SHOTS: u64 = 3;
 /// How long a service stays down after a fault at a message.
 const RESTART: SimDuration = SimDuration::from_secs(5);
+/// How long a service refuses new connections.
+const REFUSING: SimDuration = SimDuration::from_secs(12);
+/// The time between the halves of a message.
+const BETWEEN_HALVES: SimDuration = SimDuration::from_millis(200);
 
 /// What the run without faults has shown.
 #[derive(Default)]
@@ -34,10 +42,45 @@ fn spread(dice: &mut Dice, way: Way<'_>, shots: u64, action: &Action) -> Vec<Ste
     (0..shots).map(|shot| at(way, dice.between(1 + count * shot / shots, count * (shot + 1) / shots), action)).collect()
 }
 
+/// Fires each group of actions at a message in another part of the conversation. In a short conversation, some groups
+/// get no message.
+fn mixed(dice: &mut Dice, way: Way<'_>, mut groups: Vec<Vec<Action>>) -> Vec<Step> {
+    let count = way.2.min(100_000);
+    let shots = count.min(groups.len() as u64);
+    let mut steps = Vec::new();
+    for shot in 0..shots {
+        let group = groups.swap_remove(dice.between(1, groups.len() as u64) as usize - 1);
+        let nth = dice.between(1 + count * shot / shots, count * (shot + 1) / shots);
+        steps.extend(group.iter().map(|action| at(way, nth, action)));
+    }
+    steps
+}
+
+/// The ways in which a message arrives in parts, or its connection ends, that any reader of a socket notices.
+fn broken_messages() -> Vec<Vec<Action>> {
+    let ends = [(Reset, Middle), (Close, Start), (Close, Middle), (Close, End)];
+    let breaks = ends.map(|(how, at)| Action::BreakConnection(BreakConnection::new(how, at)));
+    breaks.into_iter().chain([Action::split_message(BETWEEN_HALVES)]).map(|action| vec![action]).collect()
+}
+
+/// The client loses its connection, and does not get a new one at once. A silent connection is what a server leaves
+/// behind when its host goes away, so only a server that `may_end` has one.
+fn unreachable_server(server: &str, may_end: bool) -> Vec<Vec<Action>> {
+    let cut = Action::CutConnection(NoArguments {});
+    let lasting = |time| CommandPause::new(Some(time), Some(server));
+    let mut groups = vec![
+        vec![Action::RefuseConnections(lasting(REFUSING)), cut.clone()],
+        vec![Action::IgnoreConnections(lasting(LONG_OUTAGE.into())), cut],
+    ];
+    groups.extend(may_end.then(|| vec![Action::BreakConnection(BreakConnection::new(Silence, Start))]));
+    groups
+}
+
 impl System {
-    /// First the episodes for each pair of services, and then those for each host.
+    /// First the episodes for each pair of services, then those for each host, and then rarer faults of connections.
     pub(super) fn episodes(&self, dice: &mut Dice, may_restart: bool) -> Vec<Vec<Step>> {
         let mut episodes = Vec::new();
+        let mut rarer = Vec::new();
         let may_end = |name: &String| may_restart && self.supervised.contains(name);
         for ((client, server), [requests, answers]) in &self.conversations {
             let (request, answer) = ((&**client, &**server, *requests), (&**server, &**client, *answers));
@@ -45,7 +88,9 @@ impl System {
             let cut = Action::CutConnection(NoArguments {});
             episodes.push(spread(dice, answer, 2 * SHOTS, &cut));
             episodes.push(spread(dice, request, 2 * SHOTS, &late));
-            episodes.push(spread(dice, request, SHOTS, &cut));
+            episodes.push(mixed(dice, request, [broken_messages(), vec![vec![cut]]].concat()));
+            rarer.push(mixed(dice, answer, broken_messages()));
+            rarer.push(mixed(dice, answer, unreachable_server(server, may_end(server))));
 
             // The client has not acted on the answer yet, and the server must not forget what it has answered.
             if may_end(client) {
@@ -71,6 +116,7 @@ impl System {
                 });
             }
         }
+        episodes.extend(rarer);
         episodes.retain(|steps| !steps.is_empty());
         episodes
     }

@@ -85,7 +85,8 @@ fn subject_of(hunter: &Hunter, without_faults: &Finished) -> Subject {
         () if !may_restart && without_faults.requests.contains_key(&ApiKey::OffsetFetch) => HIDDEN,
         () => FAILOVER,
     };
-    Subject { profile: without_faults.profile.clone(), system, scenario, may_restart, is_simulated, longest }
+    let shapes = hunter.shapes(without_faults);
+    Subject { profile: without_faults.profile.clone(), system, scenario, shapes, may_restart, is_simulated, longest }
 }
 
 pub struct Draws {

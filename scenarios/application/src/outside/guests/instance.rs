@@ -130,15 +130,11 @@ impl Process {
 
     fn connect_to_member(&self, to: SocketAddrV4) -> Option<Completion<Connection>> {
         let (server, port) = self.directory.route(self.instance, to)?;
-        let connecting = self.env.network().connect(&self.directory.members[server].name, port);
-        let Some(way) = self.way((self.instance, server), true) else { return Some(connecting) };
-
-        let (guest, completion) = Completion::pending();
-        self.env.spawn(
-            "connect",
-            Box::pin(async move { guest.complete(connecting.await.map(|connection| way.tap(connection))) }),
-        );
-        Some(completion)
+        let host = &self.directory.members[server].name;
+        Some(match self.way((self.instance, server), true) {
+            Some(way) => way.connect(host.clone(), port),
+            None => self.env.network().connect(host, port),
+        })
     }
 }
 

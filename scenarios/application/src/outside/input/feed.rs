@@ -7,6 +7,7 @@ use bytes::Bytes;
 use scenarios_runner::cluster::View;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::borrow::Cow;
 use std::time::Duration;
 
 /// Recordings store these, so add variants only at the end.
@@ -56,6 +57,14 @@ pub struct Details {
     pub(crate) headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
+/// The offsets before the last record of a partition that belong to no record of the input.
+pub(crate) struct Padding {
+    /// The index of one of the partition's records.
+    pub(super) record: usize,
+    pub(super) partition: i32,
+    pub(super) offsets: usize,
+}
+
 impl Feed {
     /// The key of the aborted records.
     pub const ABORTED: &[u8] = b"aborted-by-trial";
@@ -75,6 +84,23 @@ impl Feed {
         places.collect()
     }
 
+    /// The feed with one more record for each offset of the padding, so that a count of a partition's records gives
+    /// the offset at which they end.
+    pub(crate) fn padded(&self, padding: &[Padding]) -> Cow<'_, Feed> {
+        if padding.is_empty() {
+            return Cow::Borrowed(self);
+        }
+
+        let mut feed = self.clone();
+        feed.details.resize(feed.records.len(), Details::default());
+        for Padding { record, partition, offsets } in padding {
+            let details = Details { partition: u16::try_from(*partition).ok(), ..feed.details[*record].clone() };
+            feed.records.extend(std::iter::repeat_n(self.records[*record].clone(), *offsets));
+            feed.details.extend(std::iter::repeat_n(details, *offsets));
+        }
+        Cow::Owned(feed)
+    }
+
     /// Each topic of the input, with the number of partitions that its records need.
     pub(crate) fn topics(&self) -> LeanMap<&str, u32> {
         let mut topics = LeanMap::from([(self.input.as_str(), 1)]);
@@ -92,6 +118,15 @@ impl Feed {
 
     pub(crate) fn key(&self, index: usize) -> Option<&Bytes> {
         self.details.get(index).is_none_or(|details| !details.has_no_key).then(|| &self.records[index].0)
+    }
+
+    pub(crate) fn timestamp(&self, index: usize) -> Option<i64> {
+        self.details.get(index)?.timestamp
+    }
+
+    /// The index of the first record of the topic [`Feed::input`].
+    pub(crate) fn first_of_input(&self) -> usize {
+        (0..self.records.len()).find(|index| self.topic(*index) == self.input).unwrap_or(0)
     }
 
     /// When a record arrives, counted from the first one. `None` if it is there before the start.

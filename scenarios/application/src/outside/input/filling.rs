@@ -1,22 +1,19 @@
 //! Writes the input of `--feed` and `--copies`.
 
-use super::{Feed, encoded_header_bytes};
+use super::Feed;
+use super::shapes::Shaper;
+use super::writing::{IN_FLIGHT_BYTES, POLL, producer_config, record, refusal, size};
+use super::writing::{transactional_producer, write_and_abort};
 use crate::outside::{MAX_TIME_LIMIT, Outside};
-use broker_client::{Admin, Client, Producer, ProducerConfig, Record, TransactionalConfig, TransactionalProducer};
+use broker_client::{Admin, Producer, ProducerConfig, Record};
 use broker_types::ErrorCode;
-use broker_wire::record_batch::RecordHeader;
-use bytes::Bytes;
 use futures_util::future::LocalBoxFuture;
 use scenarios_runner::run::Setup;
 use scenarios_runner::workload::Scene;
 use std::time::Duration;
 
-/// How often it looks for the markers of its transaction.
-const POLL: Duration = Duration::from_millis(20);
 /// How often it looks for new share groups.
 const SHARE_POLL: Duration = Duration::from_millis(250);
-/// The most bytes of the input that are on their way at once.
-const IN_FLIGHT_BYTES: usize = 1 << 20;
 
 /// Fills the input topic. With `--rate`, that is left to the returned future, which runs beside the application.
 ///
@@ -38,17 +35,29 @@ pub(crate) async fn fill<'a>(setup: &'a Setup, outside: &'a Outside) -> Result<L
 
     let partitions = setup.scene.shared.view(|view| view.partition_count(&feed.input));
     let failed = |error: ErrorCode| format!("{} could not be filled: {}", feed.input, error.name());
+    let mut shaper = Shaper::new(setup, feed, &client);
+    if let Some(shaper) = &mut shaper {
+        shaper.begin().await?;
+    }
     if feed.has_aborted {
         // They look like the first record, so that a consumer which gets them can read them.
-        let first = (0..feed.records.len()).find(|index| feed.topic(*index) == feed.input).unwrap_or(0);
+        let first = feed.first_of_input();
         let aborted = (0..)
             .take(partitions)
             .map(|partition| Record { key: Some(Feed::ABORTED.into()), ..record(setup, feed, first, partition) });
-        write_and_abort(setup, &client, aborted.collect()).await.map_err(failed)?;
+        let aborted = aborted.collect();
+        let mut producer = transactional_producer(setup, &client).await.map_err(failed)?;
+        write_and_abort(setup, &mut producer, aborted).await.map_err(failed)?;
     }
+
     let config = producer_config();
+    match &mut shaper {
+        _ if feed.interval.is_some() => {}
+        Some(shaper) => shaper.write().await?,
+        None => write(setup, outside, feed, Producer::new(&client, config.clone())).await?,
+    }
+    shaper.into_iter().for_each(|shaper| shaper.finish(outside));
     if feed.interval.is_none() {
-        write(setup, outside, feed, Producer::new(&client, config)).await?;
         return Ok(Box::pin(async {}));
     }
 
@@ -67,30 +76,6 @@ pub(crate) async fn fill<'a>(setup: &'a Setup, outside: &'a Outside) -> Result<L
     }))
 }
 
-/// The producer estimates up to ten times the real size of a header. It must not refuse a record that the broker accepts.
-fn producer_config() -> ProducerConfig {
-    ProducerConfig { max_request_size: 16 << 20, ..ProducerConfig::default() }
-}
-
-fn record(setup: &Setup, feed: &Feed, index: usize, partition: i32) -> Record {
-    let details = feed.details.get(index);
-    let headers = details.into_iter().flat_map(|details| details.headers.iter().cloned());
-    Record {
-        topic: feed.topic(index).into(),
-        partition: Some(partition),
-        timestamp: details.and_then(|details| details.timestamp).unwrap_or_else(|| setup.admin.wall().0),
-        key: feed.key(index).cloned(),
-        value: feed.value(index).cloned(),
-        headers: headers.map(|(key, value)| RecordHeader { key, value }).collect(),
-    }
-}
-
-fn refusal(feed: &Feed, index: usize, error: ErrorCode) -> String {
-    let line = feed.details.get(index).filter(|details| details.line > 0);
-    let place = line.map(|details| format!(" in the batch that begins with line {}", details.line)).unwrap_or_default();
-    format!("{} could not be filled: {}{place}", feed.topic(index), error.name())
-}
-
 async fn write(setup: &Setup, outside: &Outside, feed: &Feed, producer: Producer) -> Result<(), String> {
     let (world, places) = (&setup.cluster.world, setup.scene.shared.view(|view| feed.places(view)));
     let (start, mut deliveries, mut bytes) = (world.now(), Vec::new(), 0);
@@ -99,12 +84,7 @@ async fn write(setup: &Setup, outside: &Outside, feed: &Feed, producer: Producer
             world.sleep_until(start + arrival).await;
         }
         let record = record(setup, feed, index, partition);
-        bytes += record.key.iter().chain(&record.value).map(Bytes::len).sum::<usize>() + 100;
-        bytes += record
-            .headers
-            .iter()
-            .map(|header| encoded_header_bytes(&header.key, header.value.as_deref()))
-            .sum::<usize>();
+        bytes += size(&record);
         deliveries.push((index, producer.send(record)));
         outside.activity().unfed = feed.records.len() - index - 1;
 
@@ -117,27 +97,6 @@ async fn write(setup: &Setup, outside: &Outside, feed: &Feed, producer: Producer
         }
     }
     Ok(())
-}
-
-/// Returns when the partitions have the markers.
-async fn write_and_abort(setup: &Setup, client: &Client, records: Vec<Record>) -> Result<(), ErrorCode> {
-    let timeout = Duration::from_millis(
-        scenarios_runner::time_limits::millis(&setup.scenario, "transaction.max.timeout.ms", u64::MAX).min(30_000),
-    );
-    let config = TransactionalConfig {
-        transactional_id: "input-of-trial".into(),
-        timeout,
-        max_transaction_version: 2,
-        producer: producer_config(),
-    };
-    let mut producer = TransactionalProducer::new(client, config).await.map_err(|error| error.code)?;
-    let mut transaction = producer.begin().await.map_err(|error| error.code)?;
-    for delivery in records.into_iter().map(|record| transaction.send(record)).collect::<Vec<_>>() {
-        delivery.await.map_err(|error| error.code)?;
-    }
-    transaction.abort().await.map_err(|error| error.code)?;
-    let (world, has_ended) = (&setup.cluster.world, || !setup.scene.shared.view(|view| view.has_open_transactions()));
-    if world.wait_for(world.now() + timeout, POLL, has_ended).await { Ok(()) } else { Err(ErrorCode::RequestTimedOut) }
 }
 
 /// Lets the share groups of outside clients read what was written before they came. No setting of a consumer can ask for that.

@@ -4,8 +4,11 @@ mod date;
 mod feed;
 pub(super) mod filling;
 mod json;
+mod shapes;
+mod writing;
 
 pub use date::Date;
+pub(crate) use feed::Padding;
 pub use feed::{Details, Feed, Guarantee};
 pub use json::{is_of_kcat, read_json_records};
 

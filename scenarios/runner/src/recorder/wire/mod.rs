@@ -14,7 +14,7 @@ mod members;
 mod produce;
 mod transactions;
 
-use broker_types::lean::LeanMap;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{
     ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicIdPartition, Uuid,
 };
@@ -269,6 +269,18 @@ impl Wire {
     /// What has happened since the last call.
     pub fn take_news(&mut self) -> Vec<News> {
         std::mem::take(self.news.get_or_insert_default())
+    }
+
+    /// Removes one record with each of these keys from the news of a partition, because compaction removes that record.
+    pub fn forget_written(&mut self, id: TopicIdPartition, topic: &str, mut records: LeanSet<Option<u64>>) {
+        let ids = [id, TopicIdPartition { topic: id_of_name(topic), ..id }];
+        for news in self.news.iter_mut().flatten() {
+            if let News::Written { partition, keys, .. } = news
+                && ids.contains(partition)
+            {
+                keys.retain(|key| !records.remove(key));
+            }
+        }
     }
 
     /// The name behind an id from [`id_of_name`].

@@ -4,7 +4,7 @@ use super::*;
 use broker_types::lean::LeanSet;
 use broker_wire::ApiKey::{self, EndTxn, JoinGroup, OffsetCommit, Produce};
 use scenarios_application::outside::Profile;
-use scenarios_file::{Cost, Trigger};
+use scenarios_file::{Cost, InputShape, Trigger};
 use std::time::Duration;
 
 const REPLICATED: &str = "cluster.config = { 'min.insync.replicas' = 2 }\n[[topic]]\nname = 'in'";
@@ -20,6 +20,7 @@ fn subject(apis: &[ApiKey], cluster: &str) -> Subject {
         profile,
         scenario,
         system: System::default(),
+        shapes: vec![InputShape::Retention, InputShape::Transactions],
         may_restart: true,
         is_simulated: true,
         longest: Duration::MAX,
@@ -92,13 +93,33 @@ fn a_short_hunt_has_a_rebalance_at_a_write_under_each_kind_of_traffic() {
 }
 
 #[test]
+fn a_default_hunt_shapes_only_a_backlog_and_never_with_a_power_loss_of_a_broker() {
+    let all = runs(&subject(&[Produce, OffsetCommit, JoinGroup], REPLICATED));
+    let has = |turn: u64, word| all[turn as usize].iter().any(|step| step.action.word() == word);
+    let shaped: Vec<u64> = (0..50).filter(|turn| has(*turn, "shape-input")).collect();
+    assert_eq!(shaped.len(), 3);
+    assert!(shaped.iter().all(|turn| traffic(*turn, 3) == 0 && turn % ROUND != ROUND - 1), "{shaped:?}");
+}
+
+#[test]
+fn a_default_hunt_gives_each_api_an_unknown_server_error() {
+    let apis = [Produce, Fetch, OffsetCommit, JoinGroup, ApiKey::Heartbeat];
+    let steps = runs(&subject(&apis, REPLICATED))[..50].concat();
+    let refused = steps.iter().filter_map(|step| match &step.action {
+        Action::RefuseRequests(fault) if fault.error.name() == "UNKNOWN_SERVER_ERROR" => Some(fault.api.name),
+        _ => None,
+    });
+    assert_eq!(refused.collect::<LeanSet<_>>(), apis.map(ApiKey::name).into());
+}
+
+#[test]
 fn faults_fit_the_application() {
     let fragile = Subject { may_restart: false, longest: FAILOVER, ..subject(ApiKey::ALL, REPLICATED) };
     assert!(words(&fragile).is_disjoint(&["kill-command", "restart-command", "power-off-command", "skip-time"].into()));
     assert!(runs(&fragile).concat().iter().filter_map(|step| step.action.lasts()).all(|time| time.0 <= FAILOVER));
 
     assert_eq!([Produce, EndTxn].map(|api| words(&subject(&[api], "")).contains("delay-request")), [true, false]);
-    assert_eq!(words(&subject(&[], "")), LeanSet::new());
+    assert_eq!(words(&Subject { shapes: Vec::new(), ..subject(&[], "") }), LeanSet::new());
 }
 
 #[test]
