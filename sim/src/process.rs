@@ -96,11 +96,21 @@ pub(crate) struct Life {
     pub(crate) spawner: NodeHandle,
     /// See [`broker_env::Machine::before_stop`].
     pub(crate) last_work: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
+    /// How often each random stream was requested, through any environment of this incarnation.
+    pub(crate) streams: Mutex<std::collections::BTreeMap<String, u64>>,
 }
 
 impl Life {
     pub(crate) fn new(host: HostId, incarnation: Incarnation, timers: Arc<Timers>, spawner: NodeHandle) -> Self {
-        Life { host, incarnation, alive: AtomicBool::new(true), timers, spawner, last_work: Mutex::default() }
+        Life {
+            host,
+            incarnation,
+            alive: AtomicBool::new(true),
+            timers,
+            spawner,
+            last_work: Mutex::default(),
+            streams: Mutex::default(),
+        }
     }
 
     pub(crate) fn is_alive(&self) -> bool {

@@ -12,7 +12,6 @@ use broker_env::{Completion, Disk, Env, Machine, Network, Objects, RawTimer, Tas
 use broker_types::{MonoTime, WallTime};
 use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 
 /// The simulated environment of one incarnation of a host's process. After the process has ended, spawned tasks never
@@ -27,8 +26,6 @@ pub struct SimEnv {
     seed: Seed,
     host_name: String,
     past: Arc<Mutex<crate::host::Past>>,
-    /// The number of times that each stream was requested.
-    streams: Mutex<BTreeMap<String, u64>>,
 }
 
 impl SimEnv {
@@ -43,7 +40,6 @@ impl SimEnv {
             host_name: host.name.clone(),
             past: Arc::clone(&host.past),
             life,
-            streams: Mutex::default(),
         }
     }
 
@@ -88,7 +84,7 @@ impl Env for SimEnv {
     }
 
     fn entropy(&self, stream: &str) -> ChaCha8Rng {
-        let mut streams = lock(&self.streams);
+        let mut streams = lock(&self.life.streams);
         let nth = streams.entry(stream.to_owned()).or_default();
         *nth += 1;
         let (host, incarnation, nth) = (&self.host_name, self.life.incarnation, *nth - 1);

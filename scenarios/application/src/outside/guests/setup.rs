@@ -26,6 +26,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+/// With the seed of a run, a program would draw the random numbers of its setup again. No user is likely to type this one.
+const SEED: u64 = 0x9e37_79b9_7f4a_7c15;
 /// For each setup.
 const SETUP_TIME: Duration = Duration::from_secs(600);
 
@@ -87,7 +89,7 @@ impl Application {
         let longest = self.members.iter().map(|member| STOP_TIME + SETUP_TIME * u32::from(has_setup(member)));
         config.clock.start.0 = self.options.date.of_setup(longest.sum());
         (config.poll_limit, config.time_limit) = (None, None);
-        let outcome = sim::run(0_u64, config, |world| Arc::new(Site::new(world, application)).run());
+        let outcome = sim::run(SEED, config, |world| Arc::new(Site::new(world, application)).run());
         let prepared = outcome.finished().ok_or_else(|| io::Error::other("its simulation has stopped"))?;
         for (index, port) in &prepared.ports {
             self.members[*index].port = Some(*port);
@@ -191,7 +193,6 @@ impl Site {
         self.directory.listeners().retain(|(host, _)| *host != index);
         let mut state = self.state();
         state.running.remove(&index);
-        state.result.outputs[index].clear();
         state.result.assertions.retain(|((member, _), _)| *member != index);
         false
     }
@@ -281,8 +282,11 @@ impl sim_guest::Host for Process {
         connection
     }
 
+    /// The errors of a first start, such as those of a health check that came too early, must not seem to explain a run.
     fn output(&mut self, bytes: &[u8]) {
-        super::instance::keep_end(&mut self.site.state().result.outputs[self.index], bytes, MAX_OUTPUT);
+        if !initializes_itself(&self.site.application.members[self.index]) {
+            super::instance::keep_end(&mut self.site.state().result.outputs[self.index], bytes, MAX_OUTPUT);
+        }
     }
 
     fn note(&mut self, writer: u32, bytes: &[u8]) {
