@@ -5,7 +5,7 @@
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
 #                                      full-disk, cleanup, reassignment, quorum, tiered, shares, share-copies, manual, security, upgrade, applications,
-#                                      guests, replay, linux, systems, input-shapes, apache
+#                                      guests, replay, linux, systems, images, input-shapes, apache
 #   .ci/clients.sh --only some-guests  a part from cleanup on, without the tests that have the marker `long`
 #   .ci/clients.sh --pytest ARGS       runs pytest on those parts, which are in {broker/server,scenarios}/tests/clients
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
@@ -46,6 +46,8 @@ install kcat=kcat javac=default-jdk-headless mvn=maven node=nodejs npm=npm opens
 
 [[ $* != *guests* && $* != *systems* && $* = *--only* ]] || install go=golang-go
 [[ $* != *linux* && $* != *system* && $* != *manual* && $* = *--only* ]] || install pg_lsclusters=postgresql
+[[ $* != *images* && $* = *--only* ]] ||
+  install umoci=umoci skopeo=skopeo gosu=gosu musl-gcc=musl-tools busybox=busybox-static go=golang-go pg_lsclusters=postgresql
 # The long part `linux` runs the tests of Debian's Python.
 if [[ ,$* = *[,\ ]linux* || $* != *--only* ]] && ! /usr/bin/python3 -c 'import test.test_os' 2>/dev/null; then
   install "no-such-command=$(/usr/bin/python3 -c 'import sys; print("libpython%d.%d-testsuite" % sys.version_info[:2])')"
@@ -103,7 +105,7 @@ fi
   -DoutputDirectory="$home/plug-in" -Dartifact=org.apache.kafka:kafka-storage:4.3.1:jar:test >&2)
 
 if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *apache* || $* = *agent* || $* = *serve-cost* || $* = *upgrade* ||
-  $* = *blame* || $* = *services* || $* = *replay* || $* = *linux* || $* = *system* || $* = *manual* || $* = *share-copies* ||
+  $* = *images* || $* = *blame* || $* = *services* || $* = *replay* || $* = *linux* || $* = *system* || $* = *manual* || $* = *share-copies* ||
   $* = *input-shapes* || $* != *--only* ]]; then
   (cd "$here/.." && cargo build -q -p scenarios --bin trial)
   TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/debug/trial")

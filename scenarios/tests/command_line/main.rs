@@ -7,6 +7,7 @@ mod clients;
 // A build with planted bugs has more flags.
 #[cfg(not(feature = "planted-bugs"))]
 mod commands_page;
+mod containers;
 mod copies;
 mod corpus;
 mod crash_points;

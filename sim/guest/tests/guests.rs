@@ -3,6 +3,7 @@
 
 mod guests {
     mod bad_input;
+    mod containers;
     mod faults;
     mod harness;
     mod images;

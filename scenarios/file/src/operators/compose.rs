@@ -26,7 +26,7 @@ struct Variable<'a> {
 pub fn document(bytes: &[u8]) -> Result<Value, String> {
     let text = decode(bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\u{a0}', " ");
     match <[Value; 1]>::try_from(super::yaml::documents(&text)?) {
-        Ok([document]) if document["services"].is_object() => Ok(document),
+        Ok([document]) if document["services"].is_object() || !document["include"].is_null() => Ok(document),
         _ => Err("expected one YAML document with the table `services`".to_owned()),
     }
 }

@@ -136,6 +136,7 @@ fn service_field(action: &mut Action) -> Option<&mut Option<String>> {
         Action::KillCommand(fault) | Action::RestartCommand(fault) | Action::PowerOffCommand(fault) => {
             Some(&mut fault.service)
         }
+        Action::ReplaceCommand(fault) => Some(&mut fault.service),
         Action::PauseCommand(fault) | Action::IsolateCommand(fault) => Some(&mut fault.service),
         Action::RefuseConnections(fault) | Action::IgnoreConnections(fault) => Some(&mut fault.service),
         Action::SlowCommand(fault) => Some(&mut fault.of.service),

@@ -26,6 +26,8 @@ pub(super) struct System {
     pub(super) conversations: Conversations,
     /// The services that can start again, which one with `once` cannot.
     pub(super) supervised: Vec<String>,
+    /// The supervised services that run from an image.
+    pub(super) containers: Vec<String>,
 }
 
 /// The messages in one direction: their sender, their receiver, and their number.
@@ -77,7 +79,8 @@ fn unreachable_server(server: &str, may_end: bool) -> Vec<Vec<Action>> {
 }
 
 impl System {
-    /// First the episodes for each pair of services, then those for each host, and then rarer faults of connections.
+    /// First a new container for each service that has one, then the episodes for each pair of services, then those for each
+    /// host, and then rarer faults of connections.
     pub(super) fn episodes(&self, dice: &mut Dice, may_restart: bool) -> Vec<Vec<Step>> {
         let mut episodes = Vec::new();
         let mut rarer = Vec::new();
@@ -109,11 +112,15 @@ impl System {
                 [(&**client, &**server, counts[0]), (&**server, &**client, counts[1])]
             });
             let way = dice.pick(ways.filter(|way| way.2 > 0));
+            let at_work = |dice: &mut Dice, shots: u64, action: Action| match way {
+                Some(way) => spread(dice, way, shots, &action),
+                None => vec![steps::at(SimDuration::from_millis(dice.between(0, 1000)), action)],
+            };
             for action in of_host(dice, service, may_restart) {
-                episodes.push(match way {
-                    Some(way) => spread(dice, way, 1, &action),
-                    None => vec![steps::at(SimDuration::from_millis(dice.between(0, 1000)), action)],
-                });
+                episodes.push(at_work(dice, 1, action));
+            }
+            if may_restart && self.containers.contains(service) {
+                episodes.insert(0, at_work(dice, SHOTS, Action::ReplaceCommand(CommandDown::new(None, Some(service)))));
             }
         }
         episodes.extend(rarer);

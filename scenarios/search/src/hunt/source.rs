@@ -65,9 +65,11 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 fn subject_of(hunter: &Hunter, without_faults: &Finished) -> Subject {
-    let mut system = System { conversations: without_faults.conversations.clone(), supervised: Vec::new() };
+    let mut system = System { conversations: without_faults.conversations.clone(), ..System::default() };
     if let ClientSpec::Simulated(application) = &hunter.base.clients {
         let supervised = application.members.iter().filter(|member| member.role == Role::Service);
+        let containers = supervised.clone().filter(|member| member.image().is_some());
+        system.containers.extend(containers.filter_map(|member| member.service.clone()));
         system.supervised.extend(supervised.filter_map(|member| member.service.clone()));
         system.supervised.dedup();
     }

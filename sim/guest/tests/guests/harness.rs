@@ -2,7 +2,7 @@
 
 use broker_env::{Completion, Connection, SharedEnv};
 use sim::{HostId, World};
-use sim_guest::{End, Host, Notice, Program};
+use sim_guest::{Container, End, Host, Notice, Program};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -62,12 +62,13 @@ struct Witness {
     names: Vec<(String, Ipv4Addr)>,
     seen: Arc<Mutex<Seen>>,
     signal: Option<(broker_env::Timer, u8)>,
+    container: Option<Container>,
 }
 
 /// A host without neighbors, and what it sees.
 pub fn witness(env: &SharedEnv) -> (impl Host + use<>, Arc<Mutex<Seen>>) {
     let seen = Arc::<Mutex<Seen>>::default();
-    (Witness { env: env.clone(), names: Vec::new(), seen: seen.clone(), signal: None }, seen)
+    (Witness { env: env.clone(), names: Vec::new(), seen: seen.clone(), signal: None, container: None }, seen)
 }
 
 impl Host for Witness {
@@ -81,6 +82,14 @@ impl Host for Witness {
         if output.len() < 1 << 20 {
             *output += &String::from_utf8_lossy(bytes);
         }
+    }
+
+    fn container(&mut self) -> Option<Container> {
+        self.container.take()
+    }
+
+    fn health_checked(&mut self, end: Option<End>, output: &[u8]) {
+        self.output(format!("health {end:?} {}\n", String::from_utf8_lossy(output).trim()).as_bytes());
     }
 
     fn digest(&mut self, hash: u64) {
@@ -110,13 +119,26 @@ pub struct Guest {
 impl Guest {
     /// `signal` arrives a minute after each start.
     pub fn start(world: &World, name: &str, program: Program, signal: Option<u8>) -> Guest {
+        Self::start_in(world, name, program, signal, Vec::new())
+    }
+
+    /// Each start takes the next of the containers, if one is left.
+    pub fn start_in(
+        world: &World,
+        name: &str,
+        program: Program,
+        signal: Option<u8>,
+        containers: Vec<Container>,
+    ) -> Guest {
+        let containers = Mutex::new(containers.into_iter());
         let seen = Arc::<Mutex<Seen>>::default();
         let shared = seen.clone();
         let boot: sim::Boot = Arc::new(move |env, _| {
             let (program, seen) = (program.clone(), shared.clone());
+            let container = containers.lock().unwrap().next();
             Box::pin(async move {
                 let signal = signal.map(|signal| (env.timer(env.mono() + Duration::from_secs(60)), signal));
-                let mut witness = Witness { env: env.clone(), names: program.names.clone(), seen, signal };
+                let mut witness = Witness { env: env.clone(), names: program.names.clone(), seen, signal, container };
                 let end = sim_guest::run(env, &program, &mut witness).await;
                 witness.seen.lock().unwrap().end = Some(end);
             })

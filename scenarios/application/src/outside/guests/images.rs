@@ -2,6 +2,7 @@
 
 use crate::outside::container::Container;
 use crate::outside::member::Member;
+use reports::text::list;
 use scenarios_images::{Bind, Library, Root};
 use scenarios_machine::Machine;
 use std::path::{Component, Path, PathBuf};
@@ -53,18 +54,26 @@ pub fn resolve_images(members: &mut [Member], paths: &[String]) -> Result<(), St
     }
     let cache = scenarios_program::cache::folder("images")?;
     let library = Library::open(paths, cache).map_err(|why| format!("--images {why}"))?;
+    // The user should learn of all missing images at once.
+    let mut failures: Vec<(String, String)> = Vec::new();
     for member in members {
-        let Some(mut container) = member.container.take() else { continue };
-        let resolved =
-            container.find(&library).and_then(|image| container.resolve(&image, &member.name, &member.environment));
-        let service = member.service.as_ref().unwrap_or(&member.name);
-        let (command, variables) = resolved.map_err(|why| format!("service `{service}`: {why}"))?;
-        let mut texts = command.iter().chain(variables.keys()).chain(variables.values());
-        if texts.any(|text| text.contains('\0')) {
-            return Err(format!("service `{service}`: its command or a variable has a zero byte"));
+        let service = member.service.clone().unwrap_or_default();
+        if failures.iter().all(|(known, _)| *known != service) {
+            failures.extend(resolve(member, &library).err().map(|why| (service, why)));
         }
-        (member.command, member.environment) = (command, variables.into_iter().collect());
-        member.container = Some(container);
     }
+    let Some(((service, why), others)) = failures.split_first() else { return Ok(()) };
+    let others: Vec<String> = others.iter().map(|(service, _)| service.clone()).collect();
+    let more = (!others.is_empty()).then(|| format!(". These services cannot start either: {}", list(&others)));
+    Err(format!("service `{service}`: {why}{}", more.unwrap_or_default()))
+}
+
+fn resolve(member: &mut Member, library: &Library) -> Result<(), String> {
+    let Some(container) = &mut member.container else { return Ok(()) };
+    let (command, variables) = container.resolve(&*container.find(library)?, &member.name, &member.environment)?;
+    if command.iter().chain(variables.keys()).chain(variables.values()).any(|text| text.contains('\0')) {
+        return Err("its command or a variable has a zero byte".to_owned());
+    }
+    (member.command, member.environment) = (command, variables.into_iter().collect());
     Ok(())
 }

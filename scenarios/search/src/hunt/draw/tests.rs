@@ -39,7 +39,7 @@ fn words(subject: &Subject) -> LeanSet<&'static str> {
 #[test]
 fn every_fault_of_outside_clients_and_each_passing_one_of_the_swarm_is_drawn() {
     let conversations = [(("a".into(), "b".into()), [9, 1])].into();
-    let system = System { conversations, supervised: vec!["a".into(), "b".into(), "c".into()] };
+    let system = System { conversations, supervised: vec!["a".into(), "b".into(), "c".into()], ..System::default() };
     let subject = Subject { system, ..subject(ApiKey::ALL, REPLICATED) };
 
     let drawn = words(&subject);
@@ -156,7 +156,7 @@ fn a_hunt_returns_only_errors_that_kafka_can_return_for_those_requests() {
 #[test]
 fn the_parser_accepts_each_drawn_step_and_reads_it_unchanged() {
     let conversations = [(("a".into(), "b".into()), [9, 1])].into();
-    let system = System { conversations, supervised: vec!["a".into(), "b".into(), "c".into()] };
+    let system = System { conversations, supervised: vec!["a".into(), "b".into(), "c".into()], ..System::default() };
     let subject = Subject { system, ..subject(ApiKey::ALL, REPLICATED) };
     for seed in 0..100 {
         let steps = [steps(seed, seed, &subject), upgrade(seed, &subject), Vec::from_iter(thread_delays(seed, seed))];

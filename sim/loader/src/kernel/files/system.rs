@@ -66,6 +66,7 @@ const OPTIONAL: &[&str] = &[
     "io",
     "ipv6",
     "ipv6_route",
+    "loginuid",
     "ns",
     "nr_hugepages",
     "numa_maps",

@@ -94,10 +94,10 @@ impl<'a> Project<'a> {
         let of_shell = project.variables.values.clone();
         let of_file = project.read_variables(".env", false)?;
         project.variables.values.extend(of_file.into_iter().chain(of_shell));
-        project.variables.fill(&mut project.document)?;
         if !project.document["include"].is_null() {
             return Err("`include` is not supported; use the output of `docker compose config`".to_owned());
         }
+        project.variables.fill(&mut project.document)?;
 
         let name = project.variables.values.get("COMPOSE_PROJECT_NAME").cloned().or(text(&project.document["name"]));
         project.name = name.unwrap_or(project.folder.file_name().unwrap_or_default().to_string_lossy().into());
