@@ -217,7 +217,8 @@ actions! {
     "refuse-requests" RefuseRequests(RefuseRequests) [] Nothing "only with an application: its next requests get an error, and reach no broker unless `after-effect` is true";
     "kill-command" KillCommand(CommandDown) [] Nothing "only with an application: the process and its children get SIGKILL";
     "restart-command" RestartCommand(CommandDown) [] Nothing "only with an application: the process gets SIGTERM, and starts again";
-    "replace-command" ReplaceCommand(CommandDown) [] Nothing "only for a service with an image: its container is stopped, and a new one starts that keeps only the volumes";
+    "replace-command" ReplaceCommand(CommandDown) [] Nothing
+        "only for a service with an image: its container is stopped, and a new one starts that keeps only the volumes";
     "pause-command" PauseCommand(CommandPause) [] Nothing "only with an application: the process is paused, as in a long garbage collection";
     "isolate-command" IsolateCommand(CommandPause) [] Nothing "only with a simulated application: its host is cut off from all others";
     "power-off-command" PowerOffCommand(CommandDown) [] Nothing "only with a simulated application: its host loses power, and its unsynced data";

@@ -39,7 +39,8 @@ pub(crate) fn decompressed<'a>(from: impl Read + 'a) -> io::Result<Box<dyn Read 
     })
 }
 
-/// Fails when more than an allowance is read. The crate `tar` reads long names and extended headers of any size into memory.
+/// Fails when more than an allowance is read. The crate `tar` reads long names and extended headers of any size into
+/// memory.
 pub(crate) struct Metered<'a, R>(pub(crate) R, pub(crate) &'a Cell<u64>);
 
 impl<R: Read> Read for Metered<'_, R> {
@@ -79,7 +80,8 @@ impl Archive {
             _ => {}
         }
 
-        let (mut file, mut start) = (File::open(path)?, Vec::new());
+        let mut file = File::open(path)?;
+        let mut start = Vec::new();
         (&file).take(4).read_to_end(&mut start)?;
         file.rewind()?;
         if start.starts_with(GZIP) || start.starts_with(ZSTD) {
@@ -95,8 +97,10 @@ impl Archive {
     }
 
     fn list(file: &File) -> io::Result<BTreeMap<String, (u64, u64)>> {
-        let (allowance, length) = (Cell::new(MAX_METADATA_BYTES), file.metadata()?.len());
-        let (mut files, mut links) = (BTreeMap::new(), Vec::new());
+        let allowance = Cell::new(MAX_METADATA_BYTES);
+        let length = file.metadata()?.len();
+        let mut files = BTreeMap::new();
+        let mut links = Vec::new();
         for entry in tar::Archive::new(Metered(file, &allowance)).entries_with_seek()? {
             let entry = entry?;
             allowance.set(MAX_METADATA_BYTES);
@@ -128,7 +132,8 @@ impl Archive {
         let missing = || io::Error::new(io::ErrorKind::NotFound, format!("it lacks the file {name:.100}"));
         match self {
             Archive::Tar(file, files) => {
-                let (&(start, size), mut file) = (files.get(&plain(name)).ok_or_else(missing)?, file.try_clone()?);
+                let &(start, size) = files.get(&plain(name)).ok_or_else(missing)?;
+                let mut file = file.try_clone()?;
                 file.seek(SeekFrom::Start(start))?;
                 Ok(file.take(size))
             }
@@ -146,7 +151,8 @@ impl Archive {
 
     /// Returns a JSON file with its digest.
     pub(crate) fn json<T: DeserializeOwned>(&self, name: &str) -> io::Result<(T, Digest)> {
-        let (mut file, mut bytes) = (self.file(name)?, Vec::new());
+        let mut file = self.file(name)?;
+        let mut bytes = Vec::new();
         if file.limit() > MAX_METADATA_BYTES {
             return Err(invalid(format!("{name:.100} has more than {} MiB", MAX_METADATA_BYTES >> 20)));
         }

@@ -49,7 +49,8 @@ impl Cache {
             return Ok(digest);
         }
 
-        let (mut hashed, mut file) = (Hashed::new(from), NamedTempFile::new_in(&self.0)?);
+        let mut hashed = Hashed::new(from);
+        let mut file = NamedTempFile::new_in(&self.0)?;
         whole(io::copy(&mut hashed, &mut file)?)?;
         let digest = hashed.digest();
         file.persist(self.content(digest))?;

@@ -67,7 +67,8 @@ impl Image {
 
     /// Whether the cache still has the content of each file.
     pub(crate) fn is_complete(&self) -> bool {
-        let (cache, mut files) = (self.cache(), self.tree.0.values().filter(|entry| entry.kind() == FileStatus::FILE));
+        let cache = self.cache();
+        let mut files = self.tree.0.values().filter(|entry| entry.kind() == FileStatus::FILE);
         files.all(|file| cache.has(file.content, file.size))
     }
 
@@ -95,7 +96,8 @@ impl Image {
     /// The name that the image does not have.
     pub fn user(&self, given: &str) -> Result<User, String> {
         let (user, group) = given.split_once(':').unwrap_or((given, ""));
-        let (users, groups) = (self.table("/etc/passwd"), self.table("/etc/group"));
+        let users = self.table("/etc/passwd");
+        let groups = self.table("/etc/group");
         let id_in = |table: &[Vec<String>], name: &str, file: &str| {
             let id = name.parse().ok().or_else(|| table.iter().find(|row| row[0] == name)?[2].parse().ok());
             id.filter(|id| *id != u32::MAX).ok_or_else(|| format!("the image's {file} has no entry for `{name}`"))

@@ -1,4 +1,5 @@
-//! Applies the layers of an image to its tree, as "Image Layer Filesystem Changeset" of the OCI specification describes.
+//! Applies the layers of an image to its tree, as "Image Layer Filesystem Changeset" of the OCI specification
+//! describes.
 
 use crate::archive::{Metered, decompressed, invalid, too_large};
 use crate::cache::Cache;
@@ -33,7 +34,8 @@ impl<'a> Layers<'a> {
     /// Returns the digest of the layer after decompression.
     pub(crate) fn apply(&mut self, layer: impl Read) -> io::Result<Digest> {
         self.layer += 1;
-        let (mut hashed, allowance) = (Hashed::new(decompressed(layer)?), Cell::new(MAX_METADATA_BYTES));
+        let mut hashed = Hashed::new(decompressed(layer)?);
+        let allowance = Cell::new(MAX_METADATA_BYTES);
         let mut archive = tar::Archive::new(Metered(&mut hashed, &allowance));
         for entry in archive.entries()? {
             let mut entry = entry?;
@@ -85,11 +87,13 @@ impl<'a> Layers<'a> {
 
     /// `None` for a device or a pipe. A guest has devices of its own.
     fn entry(&self, from: &mut tar::Entry<'_, impl Read>, target: &[u8]) -> io::Result<Option<Entry>> {
-        let (header, size) = (from.header(), from.size());
+        let header = from.header();
+        let size = from.size();
         // Some tools leave fields empty.
         let id =
             |id: io::Result<u64>| u32::try_from(id.unwrap_or(0)).map_err(|_| invalid("an owner's id is too large"));
-        let (owner, mode) = ((id(header.uid())?, id(header.gid())?), header.mode().unwrap_or(0) & 0o7777);
+        let owner = (id(header.uid())?, id(header.gid())?);
+        let mode = header.mode().unwrap_or(0) & 0o7777;
         let modified = header.mtime().unwrap_or(0).try_into().unwrap_or(0);
         let of_kind = |kind: u32| Entry { mode: kind | mode, owner, ..Entry::default() };
         Ok(Some(match header.entry_type() {

@@ -31,7 +31,7 @@ fn archives_at(path: &Path) -> io::Result<Vec<PathBuf>> {
     let all = path.read_dir()?.map(|entry| Ok(entry?.path())).collect::<io::Result<BTreeSet<_>>>()?;
     let is_archive = |path: &PathBuf| ENDINGS.iter().any(|ending| path.to_string_lossy().ends_with(ending));
     let archives: Vec<_> = all.into_iter().filter(is_archive).collect();
-    if archives.is_empty() { Err(invalid("the folder is no OCI layout, and has no tar archive")) } else { Ok(archives) }
+    if archives.is_empty() { Err(invalid("the folder has neither index.json nor a tar archive")) } else { Ok(archives) }
 }
 
 impl Library {
@@ -63,7 +63,8 @@ impl Library {
         if self.archives.is_empty() {
             return self.ask_engine(name);
         }
-        let all = || self.archives.iter().flat_map(|(archive, all)| all.iter().map(move |one| (archive, one)));
+        let all =
+            || self.archives.iter().flat_map(|(archive, all)| all.iter().map(move |manifest| (archive, manifest)));
         // The archives of older engines do not have the digests by which a registry knows their images.
         for wanted in name.split_once('@').map(|(_, digest)| digest.to_owned()).into_iter().chain([normalized(name)]) {
             let found: Vec<_> = all().filter(|(_, manifest)| manifest.names.contains(&wanted)).collect();
@@ -129,7 +130,8 @@ impl Library {
     }
 
     fn import(&self, archive: &Archive, manifest: &Manifest, of: Description, id: Digest) -> io::Result<Arc<Image>> {
-        let (digests, mut layers) = (of.rootfs.diff_ids.unwrap_or_default(), Layers::new(&self.cache));
+        let digests = of.rootfs.diff_ids.unwrap_or_default();
+        let mut layers = Layers::new(&self.cache);
         if digests.len() != manifest.layers.len() {
             return Err(invalid("its manifest and its configuration list different numbers of layers"));
         } else if digests.len() > MAX_LAYERS {

@@ -49,10 +49,10 @@ impl Descriptor {
 }
 
 pub(crate) fn list(archive: &Archive) -> io::Result<Vec<Manifest>> {
-    let of_docker = |one: OfDocker| Manifest {
-        names: one.repo_tags.iter().flatten().map(|name| normalized(name)).collect(),
-        config: one.config,
-        layers: one.layers.unwrap_or_default(),
+    let of_docker = |image: OfDocker| Manifest {
+        names: image.repo_tags.iter().flatten().map(|name| normalized(name)).collect(),
+        config: image.config,
+        layers: image.layers.unwrap_or_default(),
     };
     let [of_docker, of_oci] = [
         archive.json::<Vec<_>>("manifest.json").map(|(all, _)| all.into_iter().map(of_docker).collect()),
@@ -69,7 +69,8 @@ pub(crate) fn list(archive: &Archive) -> io::Result<Vec<Manifest>> {
 }
 
 fn of_layout(archive: &Archive) -> io::Result<Vec<Manifest>> {
-    let (mut found, mut count) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut count = 0;
     let mut open = vec![(archive.json::<OfOci>("index.json")?.0, Vec::new())];
     while let Some((OfOci { manifests, config, layers }, names)) = open.pop() {
         for child in manifests.iter().flatten().rev() {

@@ -26,8 +26,9 @@ pub struct Bind {
 pub struct Root {
     pub image: Arc<Image>,
     pub binds: Vec<Bind>,
-    /// Folders that exist even if the image lacks them, such as volumes.
-    pub folders: Vec<PathBuf>,
+    /// A volume shows the files of the image, also inside a bind mount.
+    pub volumes: Vec<PathBuf>,
+    pub working_folder: PathBuf,
     /// Answers for the sources of the binds.
     pub machine: Arc<dyn RealFiles>,
 }
@@ -47,6 +48,9 @@ impl Root {
     pub fn source_of(&self, path: &Path) -> Option<PathBuf> {
         let inside = self.binds.iter().filter_map(|bind| Some((bind, path.strip_prefix(&bind.target).ok()?)));
         let (bind, rest) = inside.min_by_key(|(_, rest)| rest.as_os_str().len())?;
+        if self.volumes.iter().any(|volume| path.starts_with(volume) && !bind.target.starts_with(volume)) {
+            return None;
+        }
         Some(bind.source.components().chain(rest.components()).collect())
     }
 
@@ -54,8 +58,9 @@ impl Root {
         self.image.tree.0.get(key(path))
     }
 
+    /// The paths that exist even if the image lacks them.
     fn mount_points(&self) -> impl Iterator<Item = &PathBuf> {
-        self.folders.iter().chain(self.binds.iter().map(|bind| &bind.target))
+        self.volumes.iter().chain([&self.working_folder]).chain(self.binds.iter().map(|bind| &bind.target))
     }
 }
 
@@ -74,7 +79,7 @@ impl RealFiles for Root {
         match status {
             // An engine creates such folders.
             Err(error)
-                if error.kind() == ErrorKind::NotFound && self.mount_points().any(|one| one.starts_with(path)) =>
+                if error.kind() == ErrorKind::NotFound && self.mount_points().any(|point| point.starts_with(path)) =>
             {
                 Ok(of_image(&Entry::folder()))
             }
@@ -89,7 +94,7 @@ impl RealFiles for Root {
             Some(names) => names?.into_iter().collect(),
             None => self.image.tree.children(key(path)).map(of_image).collect(),
         };
-        for name in self.mount_points().filter_map(|one| one.strip_prefix(path).ok()?.iter().next()) {
+        for name in self.mount_points().filter_map(|point| point.strip_prefix(path).ok()?.iter().next()) {
             names.insert(name.to_owned(), self.status(&path.join(name))?.kind());
         }
         Ok(names.into_iter().collect())

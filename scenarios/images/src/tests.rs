@@ -51,7 +51,8 @@ fn saved(config: &[u8], layers: &[Vec<u8>]) -> Vec<u8> {
 
 fn find(archive: &[u8], name: &str) -> (TempDir, Result<Arc<Image>, String>) {
     let folder = tempfile::tempdir().unwrap();
-    let (file, cache) = (folder.path().join("image.tar"), folder.path().join("cache"));
+    let file = folder.path().join("image.tar");
+    let cache = folder.path().join("cache");
     std::fs::write(&file, archive).unwrap();
     std::fs::create_dir(&cache).unwrap();
     let image = Library::open(&[file], cache).and_then(|library| library.find(name));
@@ -63,13 +64,20 @@ fn import(layers: &[Vec<u8>]) -> (TempDir, Result<Arc<Image>, String>) {
 }
 
 fn root(image: Result<Arc<Image>, String>) -> Root {
-    Root { image: image.unwrap(), binds: Vec::new(), folders: Vec::new(), machine: Arc::new(LocalFiles) }
+    Root {
+        image: image.unwrap(),
+        binds: Vec::new(),
+        volumes: Vec::new(),
+        working_folder: "/".into(),
+        machine: Arc::new(LocalFiles),
+    }
 }
 
 /// Each path with its content or its target.
 fn listing(root: &Root, folder: &Path) -> Vec<String> {
     let describe = |(name, kind)| {
-        let (path, mut bytes) = (folder.join::<std::ffi::OsString>(name), [0; 99]);
+        let path = folder.join::<std::ffi::OsString>(name);
+        let mut bytes = [0; 99];
         match kind {
             FileStatus::FOLDER => [vec![format!("{}/", path.display())], listing(root, &path)].concat(),
             FileStatus::LINK => vec![format!("{} -> {}", path.display(), root.status(&path).unwrap().target.display())],
@@ -117,7 +125,7 @@ fn no_name_or_link_leaves_the_image() {
     ])]);
     let all = listing(&root(image), "/".as_ref());
     assert!(
-        ["/up=1", &format!("{real}/file=2"), "/down=3"].iter().all(|line| all.iter().any(|one| one == line)),
+        ["/up=1", &format!("{real}/file=2"), "/down=3"].iter().all(|line| all.iter().any(|listed| listed == line)),
         "{all:?}"
     );
     assert_eq!([outside.path(), folder.path()].map(|path| path.read_dir().unwrap().count()), [0, 2]);
@@ -190,14 +198,24 @@ fn a_content_that_the_cache_has_lost_is_imported_again() {
 
 #[test]
 fn mounts_hide_the_image_and_create_their_folders() {
-    let (folder, image) = import(&[tar(&[("app/old", Regular, b"1")])]);
+    let (folder, image) = import(&[tar(&[("app/old", Regular, b"1"), ("app/modules/a", Regular, b"3")])]);
     let source = folder.path().join("source");
     std::fs::create_dir(&source).unwrap();
     std::fs::write(source.join("new"), "2").unwrap();
     let bind = |from: &str, to: &str| Bind { source: source.join(from), target: to.into() };
     let binds = vec![bind("new", "/etc/one"), bind("", "/app"), bind("missing", "/app/out")];
-    let root = Root { binds, folders: vec!["/data/db".into()], ..root(image) };
-    let expected = ["/app/", "/app/new=2", "/app/out/", "/data/", "/data/db/", "/etc/", "/etc/one=2"];
+    let root = Root { binds, volumes: vec!["/data/db".into(), "/app/modules".into()], ..root(image) };
+    let expected = [
+        "/app/",
+        "/app/modules/",
+        "/app/modules/a=3",
+        "/app/new=2",
+        "/app/out/",
+        "/data/",
+        "/data/db/",
+        "/etc/",
+        "/etc/one=2",
+    ];
     assert_eq!(listing(&root, "/".as_ref()), expected);
 }
 

@@ -50,7 +50,9 @@ impl Tree {
     /// Follows all links, and never leaves the image. Names that do not exist stay as they are.
     pub(crate) fn resolve<'a>(&'a self, given: &'a [u8]) -> io::Result<Vec<u8>> {
         let names = |path: &'a [u8]| path.rsplit(|byte| *byte == b'/');
-        let (mut path, mut rest, mut links) = (Vec::new(), Vec::from_iter(names(given)), 0);
+        let mut path = Vec::new();
+        let mut rest = Vec::from_iter(names(given));
+        let mut links = 0;
         while let Some(name) = rest.pop() {
             let folder = path.len();
             match name {
@@ -100,7 +102,8 @@ impl Tree {
     /// Adds an entry, and the folders above it that are missing. Only a folder keeps the names below its path.
     /// Returns how many names are new.
     pub(crate) fn insert(&mut self, path: Vec<u8>, entry: Entry) -> io::Result<usize> {
-        let (mut folder, before) = (&path[..], self.0.len());
+        let mut folder = &path[..];
+        let before = self.0.len();
         if path.is_empty() && entry.kind() != FileStatus::FOLDER {
             return Err(invalid("its root is not a folder"));
         }

@@ -1,9 +1,13 @@
 """Images in the shape of the popular ones run as containers. Building them takes minutes, so only `.ci/run all` has these tests."""
 
+import hashlib
+import json
 import os
 import pathlib
+import re
 import shlex
 import shutil
+import stat
 import subprocess
 import sys
 
@@ -14,6 +18,8 @@ SOURCES = ROOT / "scenarios" / "tests" / "images"
 HOME = pathlib.Path(os.environ["KAFKA_LIBS"]).parents[1] / "images"
 COPIES = ["--copies", "in:out", "--expect", "at-least-once", "--records", 30]
 KILL = 'name = "one"\n[[step]]\non = { event = "response", api = "Produce" }\nreplace-command = {}\n'
+# What a run adds to the files of an image.
+GIVEN = r"(^| )/((proc|sys|dev|bb|kafka-trial)\b|(etc)? |etc/(host|resolv|nsswitch|mtab))"
 HUNT = ["hunt", "--simulated", "--fail-fast", "--tries", 1]
 STORE = ["--compose", "compose.yaml", "--feed", "orders", "--records", 60, "--check", shlex.join([sys.executable, "check.py"])]
 
@@ -41,31 +47,47 @@ def test_a_copier_survives_a_new_container_and_both_formats_give_the_same_run(fo
     assert runs[0][1]["fingerprint"] == runs[1][1]["fingerprint"]
 
 
+def describe(root, path):
+    """The lines that `stat` and `md5sum` print for a file. Only root unpacks files with their owners."""
+    status = path.lstat()
+    owner = f" {status.st_uid}:{status.st_gid}" if os.geteuid() == 0 else ""
+    lines = [f"/{path.relative_to(root)} {status.st_mode:x}{owner}"]
+    if stat.S_ISREG(status.st_mode):
+        lines.append(f"{hashlib.md5(path.read_bytes()).hexdigest()} /{path.relative_to(root)}")
+    return lines
+
+
 @pytest.mark.parametrize("name", ["postgres", "musl", "go"])
 def test_a_guest_sees_the_files_that_umoci_unpacks(folder, name):
-    listing = "find . -xdev | grep -vE '^./(proc|sys|dev|bb|kafka-trial|etc$|etc/(host|resolv|nsswitch|mtab))' | sort | xargs stat -c"
-    form = "'%n %f %u:%g'" if os.geteuid() == 0 else "'%n %f'"
-    script = f"{listing} {form} | md5sum; find . -xdev -type f | grep -E '^./(usr|bin|lib|[a-z]*$)' | grep -v ^./bb | sort | xargs cat | md5sum"
-    script = " ".join(f"BB {word}" if word in ("find", "grep", "sort", "xargs", "stat", "md5sum", "md5sum;", "cat") else word for word in script.split(" "))
-    source, busybox = images(name), shutil.which("busybox")
-    (folder / "list.sh").write_text("cd /; " + script.replace("BB", "/bb/busybox"))
-    (folder / "list.yaml").write_text(f"""
-        services:
-          kafka: {{ image: apache/kafka }}
-          app:
-            image: trial/{name}:1
-            user: root
-            entrypoint: [/bb/busybox, sh, /bb/list.sh]
-            volumes: ["{busybox}:/bb/busybox", "./list.sh:/bb/list.sh"]
-    """.replace("user: root", "user: '0'"))
+    form = "%n %f %u:%g" if os.geteuid() == 0 else "%n %f"
+    script = f"$0 find / -xdev -exec $0 stat -c '{form}' {{}} +; $0 find / -xdev -type f -exec $0 md5sum {{}} +"
+    app = {
+        "image": f"trial/{name}:1",
+        "user": "0",
+        "entrypoint": ["/bb/busybox", "sh", "-c", script.replace("$0", "/bb/busybox")],
+        "volumes": [f"{shutil.which('busybox')}:/bb/busybox"],
+    }
+    (folder / "list.yaml").write_text(json.dumps({"services": {"kafka": {"image": "apache/kafka"}, "app": app}}))
     (folder / "calm.toml").write_text('name = "calm"')
-    trial(folder, "run", "calm.toml", "--compose", "list.yaml", *source, "--out", "run")
+    trial(folder, "run", "calm.toml", "--compose", "list.yaml", *images(name), "--out", "run")
+    seen = {" ".join(line.split()[1:]) for line in (folder / "run/service-app.log").read_text().splitlines()}
 
-    rootless = [] if os.geteuid() == 0 else ["--rootless"]
-    subprocess.run(["umoci", "unpack", *rootless, "--image", f"{HOME}/oci:trial/{name}:1", folder / "unpacked"], check=True)
-    expected = subprocess.check_output(script.replace("BB", busybox), shell=True, cwd=folder / "unpacked/rootfs", text=True)
-    printed = [line.split()[-2] for line in (folder / "run/command.log").read_text().splitlines()]
-    assert printed == [line.split()[0] for line in expected.splitlines()]
+    rootless, root = [] if os.geteuid() == 0 else ["--rootless"], folder / "unpacked/rootfs"
+    subprocess.run(["umoci", "unpack", *rootless, "--image", f"{HOME}/oci:trial/{name}:1", root.parent], check=True)
+    paths = [pathlib.Path(parent, name) for parent, folders, files in os.walk(root) for name in folders + files]
+    unpacked = {line for path in paths for line in describe(root, path)}
+    assert unpacked and not {line for line in seen ^ unpacked if not re.search(GIVEN, line)}
+
+
+def test_a_threaded_server_on_musl_drops_its_privileges_and_keeps_its_volume(folder):
+    (folder / "one.toml").write_text('name = "one"\n[[step]]\nat = "2s"\nreplace-command = { service = "counter" }')
+    (folder / "app.toml").write_text("""
+        service.counter = { image = "trial/musl:1", port = 8080 }
+        service.load = { image = "trial/musl:1", command = "nc counter 8080; sleep 20", after = ["counter"], once = true }
+        check.command = "bash -c 'cat < /dev/tcp/counter/8080' | grep 'count=2 uid=100 gid=100 pid=1'"
+    """)
+    code, run, _ = trial(folder, "run", "one.toml", "--system", "app.toml", *images("musl"))
+    assert code == 0, run
 
 
 @pytest.mark.parametrize(("mistake", "fault"), [("commit-first", None), ("local-file", "replace-command")])

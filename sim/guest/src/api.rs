@@ -67,7 +67,8 @@ pub trait Host: Send {
     fn container(&mut self) -> Option<crate::Container> {
         None
     }
-    /// A health check has ended, with the end of its output. `None` stands for its timeout. No check follows one that has passed.
+    /// A health check has ended, with the end of its output. `None` stands for its timeout. No check follows one that
+    /// has passed.
     fn health_checked(&mut self, _end: Option<End>, _output: &[u8]) {}
     /// Called once for each start.
     fn inspector(&mut self) -> Option<Box<dyn Inspector>> {

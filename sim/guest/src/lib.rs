@@ -36,6 +36,7 @@ mod api;
 mod container;
 mod disk;
 mod errno;
+mod health;
 mod machine;
 mod network;
 #[cfg(has_guests)]

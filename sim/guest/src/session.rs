@@ -1,9 +1,9 @@
 //! One start of a guest: the turns between it and its world.
 
 use crate::api::{Delays, End, Failure, Host, Inspector, Limit, Notice, Program, Visit};
-use crate::container::Health;
 use crate::disk::Files;
 use crate::errno::ENOSPC;
+use crate::health::Health;
 use crate::network::Sockets;
 use crate::process::Process;
 use crate::protocol::{self, Bound, DiskWork, Ending, Setup, ToGuest, ToWorld};

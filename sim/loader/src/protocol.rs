@@ -131,7 +131,8 @@ messages! {
         12 LastId { id: u32 },
         /// See [`ToWorld::Call`].
         13 ReportsCalls,
-        /// The guest is a container of this user. `groups` has 4 bytes for each group. With `is_init`, it starts as process 1.
+        /// The guest is a container of this user. `groups` has 4 bytes for each group. With `is_init`, it starts as
+        /// process 1.
         14 Container { user: u32, group: u32, groups: Vec<u8>, is_init: bool },
     }
 }
@@ -310,7 +311,8 @@ messages! {
     }
 }
 
-/// Whether [`Change::Replace`] undoes the changes of a path below `root`. Zeros separate the volumes, which count from `root`.
+/// Whether [`Change::Replace`] undoes the changes of a path below `root`. Zeros separate the volumes, which count from
+/// `root`.
 pub fn is_replaced(path: &[u8], root: &[u8], volumes: &[u8]) -> bool {
     let Some(path @ ([] | [b'/', ..])) = path.strip_prefix(root) else { return false };
     let has_it = |volume: &[u8]| !volume.is_empty() && matches!(path.strip_prefix(volume), Some([] | [b'/', ..]));

@@ -203,7 +203,7 @@ impl Command {
         }
         // Only a consumer starts again after exit code 0. Any other program would run again and again without a reason.
         let is_restarted = matches!(exit, Exit::Code(1..) | Exit::Signal(_))
-            || self.is_consumer && self.member.container.as_ref().is_some_and(|one| one.restarts_always);
+            || self.is_consumer && self.member.container.as_ref().is_some_and(|container| container.restarts_always);
         match exit {
             _ if was_expected => {}
             _ if is_restarted && let Some(delay) = self.next_restart(now, is_calm) => {

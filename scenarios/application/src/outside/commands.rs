@@ -47,7 +47,8 @@ impl Commands {
     /// A service that has run for too long, or has ended, without ever becoming ready. Returns its index, and why.
     pub(super) fn never_ready(&self, now: SimTime) -> Option<(usize, String)> {
         self.0.iter().enumerate().filter(|(_, command)| !command.is_ready).find_map(|(index, command)| {
-            let ([past, present], time) = (command.awaited()?, command.member.ready_time());
+            let [past, present] = command.awaited()?;
+            let time = command.member.ready_time();
             let why = match command.ending() {
                 Some(Ending::Exited(exit)) => format!("it {} before it {past}", exit.phrase()),
                 None if command.works() && now >= command.started + time => {

@@ -99,7 +99,7 @@ impl Member {
     /// The signal that asks it to stop.
     pub(crate) fn stop_signal(&self) -> u8 {
         const SIGTERM: u8 = 15;
-        self.container.as_ref().and_then(|one| one.resolved.as_ref()).map_or(SIGTERM, |one| one.stop_signal)
+        self.container.as_ref().and_then(|inner| inner.resolved.as_ref()).map_or(SIGTERM, |inner| inner.stop_signal)
     }
 
     pub fn is_called(&self, name: &str) -> bool {

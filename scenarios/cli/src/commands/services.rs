@@ -1,4 +1,5 @@
-//! Reads the file of `--system` or `--compose`, from this machine or from a bundle, and finds the images of its services.
+//! Reads the file of `--system` or `--compose`, from this machine or from a bundle, and finds the images of its
+//! services.
 
 use super::INVALID_FILE;
 use crate::cli::ProgramArgs;
@@ -74,7 +75,8 @@ fn of_compose(
         None => return Err("expected a regular file, because its paths count from its folder".to_owned()),
     };
     let read = |path: &Path| {
-        let (file, mut bytes) = (files.content(path)?, Vec::new());
+        let file = files.content(path)?;
+        let mut bytes = Vec::new();
         // Others may share the position of that file.
         std::fs::File::open(sim_guest::path_of_open(&file))?.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
         if bytes.len() > MAX_FILE_BYTES {

@@ -133,7 +133,8 @@ fn add_files(
     args: &SettingArgs,
     application: Option<&Application>,
 ) -> Result<Vec<String>, ExitCode> {
-    let of_compose = application.and_then(|one| one.options.system.clone().zip(one.compose.cluster.clone()));
+    let of_compose =
+        application.and_then(|application| application.options.system.clone().zip(application.compose.cluster.clone()));
     let mut files = Vec::from_iter(of_compose.map(|(name, text)| (name, text.into_bytes())));
     let implied = files.len();
     for path in args.configs() {

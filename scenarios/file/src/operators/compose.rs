@@ -35,7 +35,8 @@ pub fn document(bytes: &[u8]) -> Result<Value, String> {
 #[must_use]
 pub fn broker_settings(service: &Value) -> Option<Properties> {
     let image = Image::named(service["image"].as_str().unwrap_or_default());
-    let meant = variables(&service["environment"], &image).into_iter().map(|one| (one.key, one.value)).collect();
+    let meant =
+        variables(&service["environment"], &image).into_iter().map(|variable| (variable.key, variable.value)).collect();
     let needs_no_variables = elsewhere(service).is_some() || image.maker != Maker::Unknown;
     is_node(service, &meant, needs_no_variables).then_some(meant)
 }

@@ -79,8 +79,8 @@ fn unreachable_server(server: &str, may_end: bool) -> Vec<Vec<Action>> {
 }
 
 impl System {
-    /// First a new container for each service that has one, then the episodes for each pair of services, then those for each
-    /// host, and then rarer faults of connections.
+    /// First a new container for each service that has one, then the episodes for each pair of services, then those for
+    /// each host, and then rarer faults of connections.
     pub(super) fn episodes(&self, dice: &mut Dice, may_restart: bool) -> Vec<Vec<Step>> {
         let mut episodes = Vec::new();
         let mut rarer = Vec::new();

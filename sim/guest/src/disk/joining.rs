@@ -28,8 +28,8 @@ pub fn join_disks(disks: Vec<(String, DiskContent)>, folder: &str) -> DiskConten
     join_guests(disks.into_iter().map(|(place, content)| GuestDisk { place, folder: folder.into(), content }).collect())
 }
 
-/// Returns a disk with the folder of each guest at its place. Unless the first guest is a container, all its files are also under
-/// their own names. No file has an owner.
+/// Returns a disk with the folder of each guest at its place. Unless the first guest is a container, all its files are
+/// also under their own names. No file has an owner.
 #[must_use]
 pub fn join_guests(disks: Vec<GuestDisk>) -> DiskContent {
     let (mut joined, mut records, mut last_inode) = (Vec::new(), Vec::new(), 0);

@@ -23,9 +23,11 @@ fn script(line: &str, container: Container) -> Seen {
 
 #[test]
 fn drawn_calls_about_users_and_owners_answer_as_linux_does() {
-    let (program, mut all) = (compile("users", &[]), String::new());
+    let program = compile("users", &[]);
+    let mut all = String::new();
     for seed in 0..40 {
-        let (folder, seed) = (folder(), seed.to_string());
+        let folder = folder();
+        let seed = seed.to_string();
         let guest = run(0, folder.path(), &[program.to_str().unwrap(), &seed], Container::default()).output;
         if folder.path().metadata().unwrap().uid() == 0 {
             let linux = Command::new(&program).arg(&seed).current_dir(&folder).output().unwrap().stdout;
@@ -75,7 +77,8 @@ fn a_health_check_runs_as_the_user_until_it_passes() {
 /// The first start changes real files and its own, and the second one lists them after a power loss.
 fn after_power_loss(seed: u64, volume: Option<&str>) -> String {
     let line = "if [ -e old/own ]; then stat -c '%n %u:%g %a' . old old/* *.txt; exit; fi
-        echo > old/own; echo > own.txt; rm old/b real.txt; chown 70:71 . old old/a old/own; chmod 750 old; sync; sleep 9";
+        echo > old/own; echo > own.txt; rm old/b real.txt
+        chown 70:71 . old old/a old/own; chmod 750 old; sync; sleep 9";
     let folder = folder();
     let program = program(folder.path(), &["sh", "-c", line]);
     let mut second = Container::default();

@@ -328,7 +328,8 @@ table! {
         __NR_stat(path, to) => k.named(path).and_then(|file| k.report_status(file, to)),
         __NR_lstat(path, to) => k.link_named(path).and_then(|file| k.report_status(file, to)),
         __NR_fstat(fd, to) => k.opened(fd).and_then(|file| k.report_status(file, to)),
-        __NR_newfstatat(fd, path, to, flags) => k.existing(Place::at(fd, path), flags).and_then(|file| k.report_status(file, to)),
+        __NR_newfstatat(fd, path, to, flags) =>
+            k.existing(Place::at(fd, path), flags).and_then(|file| k.report_status(file, to)),
         __NR_statx(fd, path, flags, _wanted: u32, to) => k.statx(Place::at(fd, path), flags, to),
     }
     Partial("Moving a real folder is refused with `EXDEV`, as in a container.") => {

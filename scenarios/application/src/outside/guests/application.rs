@@ -54,6 +54,20 @@ pub struct ContainerFlags {
     pub services: Vec<String>,
 }
 
+/// What a Compose file describes besides its services.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Compose {
+    /// Its brokers, as a file for `--config`.
+    #[serde(skip)]
+    pub cluster: Option<String>,
+    /// The topics that its brokers and jobs create, with their partitions.
+    pub topics: Vec<(String, u32)>,
+    /// Where a run differs from the file.
+    pub(crate) assumptions: Vec<reports::Assumption>,
+    /// The files of variables that were read, relative to its folder.
+    pub(crate) files: Vec<PathBuf>,
+}
+
 /// It has no `Debug`, because of its passwords.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Application {
@@ -63,7 +77,7 @@ pub struct Application {
     pub members: Vec<Member>,
     /// The file of `--system` or `--compose`.
     pub system: Option<PathBuf>,
-    pub compose: super::Compose,
+    pub compose: Compose,
     /// Where [`Application::set_up`] has left its result.
     pub prepared: Option<PathBuf>,
     pub environment: Vec<(OsString, OsString)>,

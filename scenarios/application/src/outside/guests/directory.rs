@@ -75,7 +75,8 @@ impl Directory {
 
     /// The port of a member that a connection to the loopback interface, or to a container's host, leads to.
     fn published_port(&self, client: &Member, index: usize, to: SocketAddrV4) -> Option<u16> {
-        let (server, port) = (&self.members[index], to.port());
+        let server = &self.members[index];
+        let port = to.port();
         let is_isolated = client.container.as_ref().is_some_and(|own| own.is_of_compose && !own.is_on_host);
         match server {
             _ if to.ip().is_loopback()
@@ -109,8 +110,8 @@ impl Directory {
         Some(chosen)
     }
 
-    /// Returns the member that has opened a connection. On the port of a service without a container, it seems to come from the loopback interface,
-    /// because the default settings of many servers accept no other.
+    /// Returns the member that has opened a connection. On the port of a service without a container, it seems to come
+    /// from the loopback interface, because the default settings of many servers accept no other.
     pub(super) fn admit(&self, own: usize, connection: &mut Connection) -> Option<usize> {
         let client = self.addresses.iter().position(|address| connection.peer.ip() == *address)?;
         let is_local =

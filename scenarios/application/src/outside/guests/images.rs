@@ -34,7 +34,8 @@ impl Member {
         Ok(Some(Arc::new(Root {
             image,
             binds: container.binds.iter().map(absolute).chain(shared).collect(),
-            folders: container.volumes.iter().cloned().chain(container.folder.iter().map(Into::into)).collect(),
+            volumes: container.volumes.clone(),
+            working_folder: container.folder.clone().unwrap_or_default().into(),
             machine: Arc::new(machine.clone()),
         })))
     }

@@ -66,11 +66,15 @@ pub(super) fn files_of(
     }
 }
 
-/// Gives a file that a container has read its path on this machine. The id of an image stands for all files in it, so only
-/// the library of a JVM is kept, by which runs recognize Java.
+/// Gives a file that a container has read its path on this machine. The id of an image stands for all files in it, so
+/// only the library of a JVM is kept, by which runs recognize Java.
 pub(super) fn on_machine(root: Option<&Arc<Root>>, notice: Notice) -> Option<Notice> {
-    let (Some(root), Notice::Read(path)) = (root, &notice) else { return Some(notice) };
-    root.source_of(path).or(path.ends_with("libjvm.so").then(|| path.clone())).map(Notice::Read)
+    match (root, notice) {
+        (Some(root), Notice::Read(path)) => {
+            root.source_of(&path).or(path.ends_with("libjvm.so").then_some(path)).map(Notice::Read)
+        }
+        (_, notice) => Some(notice),
+    }
 }
 
 pub(super) struct Process {

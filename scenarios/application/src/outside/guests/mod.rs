@@ -21,8 +21,8 @@ mod tls;
 pub use super::member::{Member, Role};
 pub(crate) use super::member::{READY_TIME, WARMING_UP, in_shell};
 use application::RUNS;
-pub use application::{Application, COMMAND_OPTIONS, CommandOptions, ContainerFlags};
-pub use compose::{Compose, read_compose};
+pub use application::{Application, COMMAND_OPTIONS, CommandOptions, Compose, ContainerFlags};
+pub use compose::read_compose;
 pub(crate) use images::beside;
 pub use images::resolve_images;
 pub(crate) use program::AGENT;
@@ -257,8 +257,8 @@ impl Guests {
             );
         }
 
-        let (world, Instance { host, program, root, is_replaced, signals, .. }) =
-            (&around.world, &mut self.instances[index]);
+        let world = &around.world;
+        let Instance { host, program, root, is_replaced, signals, .. } = &mut self.instances[index];
         world.start(*host);
         // The last process may have ended just before a pause.
         world.resume(*host);

@@ -42,7 +42,8 @@ pub(super) fn program(
         ("KAFKA_TRIAL_INSTANCE", member.number.to_string()),
         (ASSERTIONS, sim_guest::NOTES.to_owned()),
     ];
-    let (mut files, mut empty_folders) = (Vec::new(), vec![DATA.into()]);
+    let mut files = Vec::new();
+    let mut empty_folders = vec![DATA.into()];
     let container = member.container.as_ref();
     empty_folders.extend(container.is_none().then(|| folder.join(RUNS)));
     if container.is_some_and(|container| container.is_of_compose) {
@@ -86,7 +87,7 @@ pub(super) fn program(
         environment: environment.into_iter().collect(),
         folder: own_folder.or(member.folder.as_deref()).unwrap_or(folder).to_owned(),
         host: (
-            container.and_then(|one| one.hostname.clone()).unwrap_or(member.name.clone()),
+            container.and_then(|container| container.hostname.clone()).unwrap_or(member.name.clone()),
             directory.addresses[index],
         ),
         names: directory.names(index),

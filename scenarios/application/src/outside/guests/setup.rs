@@ -1,5 +1,5 @@
-//! Runs the `setup` of each service in a world of its own, and keeps the disks that result. A container with a volume has no
-//! `setup`, but it initializes that volume at its first start. So it runs there until it is ready.
+//! Runs the `setup` of each service in a world of its own, and keeps the disks that result. A container with a volume
+//! has no `setup`, but it initializes that volume at its first start. So it runs there until it is ready.
 //!
 //! That world has a fixed seed and no Kafka. So a campaign needs it only once, and another process gets the same disks again.
 
@@ -26,7 +26,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-/// With the seed of a run, a program would draw the random numbers of its setup again. No user is likely to type this one.
+/// With the seed of a run, a program would draw the random numbers of its setup again. No user is likely to type this
+/// one.
 const SEED: u64 = 0x9e37_79b9_7f4a_7c15;
 /// For each setup.
 const SETUP_TIME: Duration = Duration::from_secs(600);
@@ -70,7 +71,8 @@ impl Prepared {
 
 /// Whether a member looks like a database: it has a volume, and does not need Kafka.
 fn initializes_itself(member: &Member) -> bool {
-    let has_data = |one: &Container| one.is_of_compose && !one.volumes.is_empty() && !one.needs_kafka;
+    let has_data =
+        |container: &Container| container.is_of_compose && !container.volumes.is_empty() && !container.needs_kafka;
     member.role == Role::Service && member.container.as_ref().is_some_and(has_data)
 }
 
@@ -169,7 +171,8 @@ impl Site {
         }
     }
 
-    /// Starts a container, and returns whether it has become ready. If not, nothing of it is kept, and each run starts it anew.
+    /// Starts a container, and returns whether it has become ready. If not, nothing of it is kept, and each run starts
+    /// it anew.
     async fn initialize(self: &Arc<Self>, index: usize) -> bool {
         let member = &self.application.members[index];
         // Servers such as MySQL also open a higher port, which is less known.
@@ -257,7 +260,7 @@ impl sim_guest::Host for Process {
         let (server, port) = site.directory.route(self.index, to).filter(|to| site.state().done.contains(&to.0))?;
         let member = &site.application.members[server];
         // Other services of a Compose file may need Kafka, and must not have run before.
-        if member.container.as_ref().is_some_and(|one| one.is_of_compose) && !initializes_itself(member) {
+        if member.container.as_ref().is_some_and(|container| container.is_of_compose) && !initializes_itself(member) {
             return None;
         }
         let env = site.world.env(host)?;
@@ -282,7 +285,8 @@ impl sim_guest::Host for Process {
         connection
     }
 
-    /// The errors of a first start, such as those of a health check that came too early, must not seem to explain a run.
+    /// The errors of a first start, such as those of a health check that came too early, must not seem to explain a
+    /// run.
     fn output(&mut self, bytes: &[u8]) {
         if !initializes_itself(&self.site.application.members[self.index]) {
             super::instance::keep_end(&mut self.site.state().result.outputs[self.index], bytes, MAX_OUTPUT);

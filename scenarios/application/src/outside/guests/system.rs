@@ -173,7 +173,8 @@ impl Service {
             let known: Vec<&str> = all.iter().map(|(name, _)| name.as_str()).collect();
             return Err(format!("unknown service `{unknown}` in `after`; expected one of {}", known.join(", ")));
         }
-        let is_unique = |port: &NonZeroU16| all.iter().all(|(other, one)| *other == name || one.port != Some(*port));
+        let is_unique =
+            |port: &NonZeroU16| all.iter().all(|(other, service)| *other == name || service.port != Some(*port));
         let command = self.command.as_ref().map(arguments).transpose()?;
         let container = self.image.as_deref().map(Container::of_image).transpose()?;
         if command.is_none() && container.is_none() {
@@ -185,7 +186,11 @@ impl Service {
             name: name.clone(),
             role: if self.once { Role::Once } else { Role::Service },
             command: command.clone().unwrap_or_default(),
-            container: container.map(|one| Container { command, volumes: vec![super::program::DATA.into()], ..one }),
+            container: container.map(|container| Container {
+                command,
+                volumes: vec![super::program::DATA.into()],
+                ..container
+            }),
             published: Vec::from_iter(self.port.filter(is_unique).map(|port| (port.get(), port.get()))),
             setup: self.setup.as_ref().map(|text| line("setup", text)).transpose()?,
             port: self.port.map(NonZeroU16::get),

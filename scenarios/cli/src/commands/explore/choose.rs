@@ -110,7 +110,7 @@ pub(super) fn select_with_settings(
     }
     let Some((key, values)) = &args.compare else {
         let typed: &[String] = &args.scenarios;
-        return with_settings(scenarios, (&args.settings, application), &|one| typed.contains(&one.named));
+        return with_settings(scenarios, (&args.settings, application), &|scenario| typed.contains(&scenario.named));
     };
     if scenarios.len() > 1 {
         return Err(refuse("--compare takes one scenario", USAGE));

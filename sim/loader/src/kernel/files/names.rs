@@ -69,7 +69,8 @@ impl Kernel {
         let folder = self.check_folder(path)?;
         self.check_count()?;
 
-        let (volume, mut mode) = (Volume::of(path), mode & !when(target.is_empty(), self.process().umask));
+        let volume = Volume::of(path);
+        let mut mode = mode & !when(target.is_empty(), self.process().umask);
         let mut owner = self.credentials().owner();
         if folder.mode & S_ISGID != 0 {
             owner.group = self.credentials().owner_of(&folder).group;

@@ -27,7 +27,8 @@ impl Kernel {
         self.processes[&process].actions.get(&signal).copied().unwrap_or_default()
     }
 
-    /// Without a terminal, the signals of job control do nothing by default. Process 1 gets only the signals that it handles.
+    /// Without a terminal, the signals of job control do nothing by default. Process 1 gets only the signals that it
+    /// handles.
     fn is_ignored(&self, process: Id, signal: u32) -> bool {
         match self.action(process, signal).handler {
             Action::DEFAULT if process == INIT => true,

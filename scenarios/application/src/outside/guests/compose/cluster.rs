@@ -48,7 +48,8 @@ fn arguments(service: &Value) -> Vec<String> {
 
 /// The hosts and ports on which a broker listens, and those that it advertises.
 fn listeners(service: &Value) -> Vec<(String, u16)> {
-    let (settings, arguments) = (broker_settings(service).unwrap_or_default(), arguments(service));
+    let settings = broker_settings(service).unwrap_or_default();
+    let arguments = arguments(service);
     let of_redpanda = arguments.windows(2).filter(|pair| pair[0].ends_with("kafka-addr")).map(|pair| &pair[1]);
     let lists = ["advertised.listeners", "listeners"].iter().filter_map(|key| settings.get(*key)).chain(of_redpanda);
     let address = |listener: &str| {
@@ -60,7 +61,8 @@ fn listeners(service: &Value) -> Vec<(String, u16)> {
 }
 
 fn addresses_of(broker: &Service) -> Vec<(String, u16)> {
-    let (mut all, published) = (listeners(&broker.keys), ports(&broker.keys).unwrap_or_default());
+    let mut all = listeners(&broker.keys);
+    let published = ports(&broker.keys).unwrap_or_default();
     let own_ports = all.iter().map(|(_, port)| *port).chain(published.iter().map(|(_, port)| *port)).chain([9092]);
     let own_ports: LeanSet<u16> = own_ports.collect();
     for name in service::names(broker) {
@@ -74,7 +76,8 @@ fn addresses_of(broker: &Service) -> Vec<(String, u16)> {
     all
 }
 
-/// The addresses of all brokers. The nodes of the cluster take them in turn, so the first ones belong to different brokers.
+/// The addresses of all brokers. The nodes of the cluster take them in turn, so the first ones belong to different
+/// brokers.
 pub(super) fn addresses(brokers: &[&Service]) -> Vec<(String, u16)> {
     let lists: Vec<_> = brokers.iter().map(|broker| addresses_of(broker)).collect();
     let in_turn = (0..MAX_ADDRESSES).flat_map(|index| lists.iter().filter_map(move |list| list.get(index)));

@@ -7,6 +7,7 @@ mod tests;
 mod values;
 mod variables;
 
+use super::application::Compose;
 use super::system::{host_name, starting_order};
 use crate::outside::member::{Member, Role};
 use broker_types::lean::LeanSet;
@@ -15,7 +16,6 @@ use reports::Assumption;
 use reports::AssumptionKind::{Ignored, Setting};
 use reports::text::list;
 use scenarios_file::MAX_INSTANCES;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use service::Condition;
 use std::io::{self, ErrorKind};
@@ -25,20 +25,6 @@ use variables::Variables;
 
 /// Reads a file of the project, from this machine or from a bundle.
 pub type Reader<'a> = &'a dyn Fn(&Path) -> io::Result<Vec<u8>>;
-
-/// What a Compose file describes besides its services.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Compose {
-    /// Its brokers, as a file for `--config`.
-    #[serde(skip)]
-    pub cluster: Option<String>,
-    /// The topics that its brokers and jobs create, with their partitions.
-    pub topics: Vec<(String, u32)>,
-    /// Where a run differs from the file.
-    pub(crate) assumptions: Vec<Assumption>,
-    /// The files of variables that were read, relative to its folder.
-    pub(crate) files: Vec<PathBuf>,
-}
 
 struct Service {
     name: String,
@@ -222,7 +208,8 @@ impl<'a> Project<'a> {
 
         let waits: Vec<_> = chosen.iter().flat_map(|service| service::dependencies(&service.keys)).collect();
         let hosts = chosen.iter().zip(&counts).flat_map(|(service, count)| (0..*count).map(|_| &service.name));
-        let (mut members, mut ignored) = (Vec::new(), Vec::new());
+        let mut members = Vec::new();
+        let mut ignored = Vec::new();
         for (service, count) in chosen.iter().zip(&counts) {
             if !service.keys["env_file"].is_null() {
                 self.merge_variables(&mut service.keys.clone()).map_err(|why| named(service, why))?;
@@ -259,7 +246,8 @@ impl<'a> Project<'a> {
     fn check_volumes(&mut self, chosen: &[&Service]) -> Result<(), String> {
         let of_service = |service: &&'_ Service| {
             let copies = 0..service::replicas(&service.keys).unwrap_or(1);
-            let mounts = copies.flat_map(|copy| service::mounts(&service.keys).into_iter().map(move |one| (copy, one)));
+            let mounts =
+                copies.flat_map(|copy| service::mounts(&service.keys).into_iter().map(move |mount| (copy, mount)));
             mounts.map(|(copy, mount)| (service.name.clone(), copy, mount)).collect::<Vec<_>>()
         };
         let all: Vec<_> = chosen.iter().flat_map(of_service).filter(|(.., mount)| !mount.source.is_empty()).collect();
@@ -268,10 +256,11 @@ impl<'a> Project<'a> {
             match all.iter().find(|other| other.2.source == mount.source && (&other.0, other.1) != (name, *copy)) {
                 Some(_) if mount.is_bind => drop(shared.insert(mount.source.clone())),
                 Some((other, ..)) => {
-                    let (other, volume) = (if other == name { "its replicas" } else { other }, &mount.source);
+                    let other = if other == name { "its replicas" } else { other };
+                    let volume = &mount.source;
                     return Err(format!(
-                        "service `{name}`: it shares the volume `{volume}` with {other}, but each container has its own \
-                         disk; give each a volume, or select one service with --service"
+                        "service `{name}`: it shares the volume `{volume}` with {other}, but each container has \
+                         its own disk; give each a volume, or select one service with --service"
                     ));
                 }
                 None => {}
@@ -289,13 +278,14 @@ impl<'a> Project<'a> {
     /// Takes the topics of the services that the cluster replaces, and names the other services that do not run.
     fn note_cluster(&mut self, services: &[Service], chosen: &[&Service]) {
         let mut left_out = Vec::new();
-        for service in services.iter().filter(|service| chosen.iter().all(|one| one.name != service.name)) {
+        for service in services.iter().filter(|service| chosen.iter().all(|other| other.name != service.name)) {
             let Service { name, keys, part } = service;
             let topics = if [Part::Broker, Part::Job].contains(part) { cluster::topics(keys) } else { Vec::new() };
             let names: Vec<String> = topics.iter().map(|(name, _)| name.clone()).collect();
             match part {
                 Part::Job if names.is_empty() => self.assume(Ignored.decisive(format!(
-                    "The service {name} runs Kafka's tools, and is left out. If it creates topics, pass them with --topic."
+                    "The service {name} runs Kafka's tools, and is left out. If it creates topics, \
+                     pass them with --topic."
                 ))),
                 Part::Job => self.assume(Ignored.minor(format!(
                     "The service {name} runs Kafka's tools, and is left out. The run creates its topics: {}.",

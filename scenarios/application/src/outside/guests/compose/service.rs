@@ -29,7 +29,7 @@ pub(super) fn dependencies(service: &Value) -> Vec<(String, Condition)> {
         _ => Condition::Started,
     };
     let long =
-        service["depends_on"].as_object().into_iter().flatten().map(|(name, one)| (name.clone(), condition(one)));
+        service["depends_on"].as_object().into_iter().flatten().map(|(name, entry)| (name.clone(), condition(entry)));
     let links = texts(&service["links"]).into_iter().filter_map(|link| link.split(':').next().map(str::to_owned));
     long.chain(texts(&service["depends_on"]).into_iter().chain(links).map(|name| (name, Condition::Started))).collect()
 }
@@ -134,7 +134,8 @@ impl Project<'_> {
         Ok(())
     }
 
-    /// The member of a service, without its name, its role and its dependencies. `is_awaited`: others need its health check.
+    /// The member of a service, without its name, its role and its dependencies. `is_awaited`: others need its health
+    /// check.
     pub(super) fn member(&self, service: &Service, is_awaited: bool) -> Result<Member, String> {
         let keys = &service.keys;
         check(keys)?;

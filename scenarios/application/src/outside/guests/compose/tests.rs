@@ -60,7 +60,9 @@ services:
     environment: { KAFKA_ADVERTISED_LISTENERS: "IN://broker:29092,OUT://localhost:19092" }
   topics:
     image: confluentinc/cp-kafka:7.4.0
-    command: bash -c "kafka-topics --create --topic orders --partitions=6; kafka-topics --list; kafka-topics --create --topic $$X"
+    command: >
+      bash -c "kafka-topics --create --topic orders --partitions=6;
+      kafka-topics --list; kafka-topics --create --topic $$X"
   ui: { image: provectuslabs/kafka-ui }
   debug: { image: busybox, profiles: [debug] }
   db:
@@ -82,7 +84,8 @@ services:
 fn the_cluster_replaces_brokers_and_jobs_and_the_verdict_lists_what_is_ignored() {
     let (members, compose) = read(SHOP, &[], &[]).unwrap();
     let named = |name: &str| members.iter().find(|member| member.name == name).unwrap();
-    let (db, admin) = (named("db"), named("service-admin-2"));
+    let db = named("db");
+    let admin = named("service-admin-2");
     assert!(members.len() == 4 && named("migrate").role == Role::Once && members[admin.after[0]].name == "migrate");
     assert_eq!((&admin.aliases[..], &db.published[..]), (&["admin".to_owned()][..], &[(5433, 5432), (8080, 80)][..]));
     for address in [("broker", 29092), ("localhost", 19092), ("shop_kafka", 9092)] {

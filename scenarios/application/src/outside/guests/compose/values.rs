@@ -21,7 +21,7 @@ pub(super) fn items(value: &Value) -> &[Value] {
     match value {
         Value::Null => &[],
         Value::Array(items) => items,
-        one => std::slice::from_ref(one),
+        single => std::slice::from_ref(single),
     }
 }
 
@@ -54,7 +54,8 @@ pub(super) fn words(service: &Value, key: &str) -> Result<Option<Vec<String>>, S
 /// Reads a time such as `1m30s`. A missing one is zero.
 pub(super) fn duration(table: &Value, key: &str) -> Result<Duration, String> {
     const UNITS: [(&str, f64); 6] = [("ns", 1e-9), ("us", 1e-6), ("ms", 1e-3), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
-    let (given, mut seconds) = (text(&table[key]).unwrap_or_default(), 0.0);
+    let given = text(&table[key]).unwrap_or_default();
+    let mut seconds = 0.0;
     let invalid = || format!("`{key}` must be a time such as 10s or 1m30s");
     let mut rest = if given == "0" { "" } else { given.as_str() };
     while !rest.is_empty() {

@@ -86,7 +86,9 @@ impl Variables {
     /// Reads a file of `NAME=VALUE` lines. Its values can use these variables, and its own earlier ones.
     pub(super) fn read_file(&self, text: &str) -> Result<Vec<(String, String)>, String> {
         let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
-        let (mut known, mut found, mut rest) = (self.clone(), Vec::new(), text.trim_start());
+        let mut known = self.clone();
+        let mut found = Vec::new();
+        let mut rest = text.trim_start();
         while !rest.is_empty() {
             let number = text[..text.len() - rest.len()].matches('\n').count() + 1;
             let entry = known.read_entry(&mut rest).map_err(|why| format!("line {number}: {why}"))?;
@@ -120,15 +122,18 @@ impl Variables {
             let line = value.lines().next().unwrap_or_default();
             return Ok(Some((name, self.expand(line.split(" #").next().unwrap_or(line).trim_end(), 0)?)));
         };
-        let (mut chars, mut text) = (value[1..].chars(), String::new());
+        let mut chars = value[1..].chars();
+        let mut text = String::new();
         loop {
             match (chars.next().ok_or("a quote is not closed")?, chars.clone().next()) {
                 (char, _) if char == quote => break,
                 ('\\', Some(next)) if next == quote || quote == '"' && "\\nrt$".contains(next) => {
                     chars.next();
                     let escapes = [('n', "\n"), ('r', "\r"), ('t', "\t"), ('$', "$$")];
-                    text +=
-                        &escapes.iter().find(|(known, _)| *known == next).map_or(next.into(), |one| one.1.to_owned());
+                    text += &escapes
+                        .iter()
+                        .find(|(known, _)| *known == next)
+                        .map_or(next.into(), |escape| escape.1.to_owned());
                 }
                 (char, _) => text.push(char),
             }
