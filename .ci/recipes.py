@@ -55,10 +55,10 @@ class Pipeline:
             copy(folder / path, self.work / "cache" / path)
 
     def run(self, folder, script, may_fail, **variables):
-        if sys.argv[1:] and "cargo install" in script:
+        if sys.argv[1:] and "install.sh" in script:
             variables["PROGRAM"] = Path(sys.argv[1]).resolve()
             script = 'install -D "$PROGRAM" kafka-trial/bin/trial'
-        elif "cargo install" in script:
+        elif "install.sh" in script:
             script += f"\nkafka-trial/bin/trial --version | grep -F {COMMIT[:12]}"
         variables |= {"TRIAL_REPOSITORY": ROOT.as_uri(), "TRIAL_COMMIT": COMMIT}
         variables |= {"SEEDS": 4, "STORE": self.store, "CARGO_TARGET_DIR": BUILDS}

@@ -1,4 +1,4 @@
-# Builds the files of a release as artifacts of the workflow. It publishes nothing.
+# Publishes the release of a tag in this repository. Started by hand on a branch, it only builds the files as artifacts.
 name: release
 on:
   push:
@@ -7,7 +7,18 @@ on:
 permissions:
   contents: read
 jobs:
+  # A wrong tag fails here, and not after hours of building.
+  tag:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - run: .ci/release.sh notes "$GITHUB_REF_NAME"
+        if: github.ref_type == 'tag'
+
   tests:
+    needs: tag
     uses: ./.github/workflows/ci.yml
 
   programs:
@@ -24,9 +35,6 @@ jobs:
         run: .ci/arm64.sh
       - name: Build the container image with Java
         run: .ci/image.sh
-      - name: Write the checksums
-        working-directory: target/dist
-        run: sha256sum -- *.tar.gz *.whl *-image.tar > SHA256SUMS
       - uses: actions/upload-artifact@v4
         with:
           name: programs
@@ -35,7 +43,22 @@ jobs:
             target/dist/*.tar.gz
             target/dist/*.whl
             target/dist/*-image.tar
-            target/dist/SHA256SUMS
+
+  publish:
+    needs: programs
+    if: github.ref_type == 'tag'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@v4
+        with: { name: programs, path: dist }
+      - run: .ci/release.sh publish "$GITHUB_REF_NAME" dist
+        env:
+          GH_TOKEN: ${{ github.token }}
 
   site:
     needs: tests

@@ -1,6 +1,7 @@
 # Runs the scenario files in your folder chaos/ with new seeds each night. Copy this file to .github/workflows/.
 #
-# Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your repository to the git URL and the commit of Kafka Trial.
+# Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your repository to the git URL and a tag of Kafka
+# Trial. The first job downloads that release. It compiles a commit that has no release, which needs Rust.
 name: chaos
 on:
   schedule:
@@ -19,7 +20,10 @@ jobs:
         id: cache
         with: { path: kafka-trial, key: "trial-${{ vars.TRIAL_COMMIT }}" }
       - if: steps.cache.outputs.cache-hit != 'true'
-        run: RUSTFLAGS="--cfg madsim" cargo install --locked --git "$TRIAL_REPOSITORY" --rev "$TRIAL_COMMIT" --root kafka-trial scenarios
+        run: |
+          git clone -q --filter=blob:none --no-checkout "$TRIAL_REPOSITORY" trial-source
+          git -C trial-source checkout -q "$TRIAL_COMMIT"
+          trial-source/install.sh "$TRIAL_REPOSITORY" "$TRIAL_COMMIT" kafka-trial
       - uses: actions/upload-artifact@v4
         with: { name: trial, path: kafka-trial/bin }
 

@@ -1,13 +1,16 @@
 # Runs the scenario files in your folder chaos/ with new seeds in each pipeline. Include this file in .gitlab-ci.yml.
 #
-# Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your project to the git URL and the commit of Kafka Trial.
+# Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your project to the git URL and a tag of Kafka
+# Trial. The first job downloads that release. It compiles a commit that has no release, which needs Rust.
 
 # All shards must run the same program.
 install-trial:
   image: rust:1
   cache: { key: trial-$TRIAL_COMMIT, paths: [kafka-trial] }
   script:
-    - RUSTFLAGS="--cfg madsim" cargo install --locked --git "$TRIAL_REPOSITORY" --rev "$TRIAL_COMMIT" --root kafka-trial scenarios
+    - git clone -q --filter=blob:none --no-checkout "$TRIAL_REPOSITORY" trial-source
+    - git -C trial-source checkout -q "$TRIAL_COMMIT"
+    - trial-source/install.sh "$TRIAL_REPOSITORY" "$TRIAL_COMMIT" kafka-trial
   artifacts:
     paths: [kafka-trial/bin]
 

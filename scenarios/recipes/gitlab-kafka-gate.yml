@@ -1,7 +1,8 @@
 # Tests a fork of Apache Kafka, and an upgrade to it. Only a failure that BASELINE does not have fails the pipeline.
 #
-# Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your project to the git URL and the commit of Kafka Trial. The file
-# accepted-failures.txt lists what your team tolerates, and can be empty.
+# Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your project to the git URL and a tag of Kafka Trial. The
+# first job downloads that release, or compiles a commit that has none. The file accepted-failures.txt lists what your
+# team tolerates, and can be empty.
 variables: { BASELINE: "4.3.1", SEEDS: "200" }
 
 # All shards must run the same program and the same jars.
@@ -9,9 +10,11 @@ install-trial:
   image: rust:1-bookworm
   cache: { key: trial-$TRIAL_COMMIT, paths: [kafka-trial] }
   script:
-    - RUSTFLAGS="--cfg madsim" cargo install --locked --git "$TRIAL_REPOSITORY" --rev "$TRIAL_COMMIT" --root kafka-trial scenarios
+    - git clone -q --filter=blob:none --no-checkout "$TRIAL_REPOSITORY" trial-source
+    - git -C trial-source checkout -q "$TRIAL_COMMIT"
+    - trial-source/install.sh "$TRIAL_REPOSITORY" "$TRIAL_COMMIT" kafka-trial
   artifacts:
-    paths: [kafka-trial/bin]
+    paths: [kafka-trial]
 
 build-kafka:
   image: maven:3-eclipse-temurin-17

@@ -1,4 +1,5 @@
-# Runs a campaign as an Indexed Job, on Kubernetes 1.33 or later. It needs an image with `trial`, and a ReadWriteMany claim.
+# Runs a campaign as an Indexed Job, on Kubernetes 1.33 or later. It needs a ReadWriteMany claim, and an image with
+# `trial`: push the image archive of a release to your registry.
 #
 #   kubectl apply -f kubernetes.yml
 #
