@@ -6,12 +6,12 @@ import { existsSync, statSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import puppeteer from 'puppeteer-core'
+import { findProgram, launchBrowser } from './chrome.mjs'
 
-const BROWSERS = [
-  // The sandbox of Chromium does not work for root.
-  { browser: 'chrome', programs: ['/usr/bin/chromium', '/usr/bin/google-chrome'], args: ['--no-sandbox'] },
-  { browser: 'firefox', programs: ['/usr/bin/firefox-esr', '/usr/bin/firefox'], args: [] },
-]
+const BROWSERS = {
+  chrome: launchBrowser,
+  firefox: () => puppeteer.launch({ browser: 'firefox', executablePath: findProgram('firefox-esr', 'firefox') }),
+}
 const STEPS = 60
 const KEYS = [...Array(5).fill('ArrowRight'), ...Array(3).fill('ArrowLeft'), ...']', '[', 'n', 'p', 'v', ...'++++-0tt', '?']
 
@@ -143,9 +143,8 @@ if (!files.length || missing.length) {
   process.exit(2)
 }
 let failed = 0
-for (const { browser: name, programs, args } of BROWSERS) {
-  const executablePath = programs.find((program) => existsSync(program))
-  const browser = await puppeteer.launch({ browser: name, executablePath, args, headless: true })
+for (const [name, launch] of Object.entries(BROWSERS)) {
+  const browser = await launch()
   for (const file of files) {
     const problems = []
     const check = basename(dirname(file)) === 'lessons' ? checkLesson : checkReport

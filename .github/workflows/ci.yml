@@ -21,6 +21,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with: { init-shell: none }
       - uses: Swatinem/rust-cache@v2
+      - name: Allow user namespaces, in which the test of a full disk mounts a small one
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
         env:
           # `tidy` checks the style of the lines that were added since this commit.

@@ -7,7 +7,8 @@ import { writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import gifenc from 'gifenc'
 import { PNG } from 'pngjs'
-import { Student, launchBrowser, servePlayground } from './student.mjs'
+import { launchBrowser } from './chrome.mjs'
+import { Student, servePlayground } from './student.mjs'
 
 const [trial, file] = process.argv.slice(2).map((path) => resolve(path))
 const [WIDTH, HEIGHT, HEADER] = [1000, 680, 50]

@@ -9,7 +9,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import puppeteer from 'puppeteer-core'
+import { launchBrowser } from './chrome.mjs'
 
 const [trial, screenshots] = [resolve(process.argv[2]), process.argv[3]]
 const folder = mkdtempSync(join(tmpdir(), 'live-'))
@@ -87,11 +87,10 @@ writeFileSync(join(folder, 'xdg-open'), `#!/bin/sh\necho "$1" >"${folder}/url"\n
 const options = { cwd: folder, env: { ...process.env, PATH: `${folder}:${process.env.PATH}` }, encoding: 'utf8' }
 const server = spawn(trial, ['--quiet', 'serve', '--open', '--port', '0', '--seed', '1', '--out', 'served'], { ...options, stdio: 'inherit' })
 const ended = once(server, 'exit')
-const executablePath = ['/usr/bin/chromium', '/usr/bin/google-chrome'].find(existsSync)
 let browser
 try {
   const downloadBehavior = { policy: 'allow', downloadPath: folder }
-  browser = await puppeteer.launch({ executablePath, args: ['--no-sandbox'], downloadBehavior })
+  browser = await launchBrowser({ downloadBehavior })
   const [page, problems] = [await browser.newPage(), []]
   page.setDefaultTimeout(180_000)
   page.on('pageerror', (error) => problems.push(error.message))

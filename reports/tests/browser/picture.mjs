@@ -11,7 +11,8 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { gunzipSync } from 'node:zlib'
-import { DESKTOP, launchBrowser } from './student.mjs'
+import { launchBrowser } from './chrome.mjs'
+import { DESKTOP } from './student.mjs'
 
 const [trial, runs = 6, firstSeed = 1] = [resolve(process.argv[2]), ...process.argv.slice(3).map(Number)]
 const MOMENTS = 40

@@ -10,7 +10,8 @@ import { tmpdir } from 'node:os'
 import { basename, extname, join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
-import { DESKTOP, KeyboardStudent, PHONE, Student, launchBrowser, servePlayground } from './student.mjs'
+import { launchBrowser } from './chrome.mjs'
+import { DESKTOP, KeyboardStudent, PHONE, Student, servePlayground } from './student.mjs'
 
 const [trial, files] = [resolve(process.argv[2]), process.argv[3]]
 const folder = mkdtempSync(join(tmpdir(), 'playground-'))

@@ -3,19 +3,11 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import puppeteer from 'puppeteer-core'
 
 export const DESKTOP = { width: 1366, height: 768 }
 export const PHONE = { width: 390, height: 844, isMobile: true, hasTouch: true }
-
-export function launchBrowser(options = {}) {
-  const executablePath = ['/usr/bin/chromium', '/usr/bin/google-chrome'].find(existsSync)
-  // As root, Chromium starts only without its sandbox.
-  return puppeteer.launch({ executablePath, args: process.getuid?.() === 0 ? ['--no-sandbox'] : [], ...options })
-}
 
 // Starts `trial learn --play`, and returns its process and its address.
 export async function servePlayground(trial, ...lesson) {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import puppeteer from 'puppeteer-core';
+import { launchBrowser } from './chrome.mjs';
 
 // The text in each picture of a page. Where a picture has the lesson's result, the first group must equal it.
 const SHOWN = {
@@ -114,8 +114,7 @@ async function checkSystem(page, file) {
   assert.match(marked, /row 3/);
 }
 
-const executablePath = ['/usr/bin/chromium', '/usr/bin/google-chrome'].find(existsSync);
-const browser = await puppeteer.launch({ executablePath, args: ['--no-sandbox'] });
+const browser = await launchBrowser();
 for (const [name, patterns] of Object.entries(SHOWN)) {
   const page = await browser.newPage();
   page.setDefaultTimeout(120_000);
