@@ -25,8 +25,9 @@ from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, Of
 from confluent_kafka.admin import NewTopic as ConfluentTopic
 from kafka.admin import NewTopic as PythonTopic
 
-import parts
+import benchmarks
 from groups import group_checks
+from strict import FORBIDS_SKIPS
 from testbed import BROKER, TALLY, Dev, Failed, Processes, expect, java, run, until
 from transactions import transaction_checks
 
@@ -681,7 +682,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--kills", type=int, default=3)
     parser.add_argument("--records", type=int, default=100_000)
-    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,tiered,shares,security,upgrade,applications,guests,linux,systems,apache")
+    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk")
     parser.add_argument("--keep", action="store_true", help="leave the folder with data and logs")
     args = parser.parse_args()
     # A shell lets its background jobs ignore Ctrl+C, and their children with them. Our consumers need it.
@@ -704,14 +705,12 @@ def main():
                 kill_checks(folder, args.kills)
             elif part == "full-disk":
                 full_disk_checks(folder)
-            elif part.removeprefix("some-") in parts.TESTS:
-                parts.run_tests(part, folder)
-            elif part in parts.BENCHMARKS:
-                parts.run_benchmark(part, folder)
+            elif part in benchmarks.NAMES:
+                benchmarks.run(part, folder)
             elif part == "bad-input":
                 bad_input_checks(folder)
             else:
-                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, tiered, shares, security, upgrade, applications, guests, linux, systems, apache")
+                parser.error(f"--only {part}: expected one of {parser.get_default('only')},{','.join(benchmarks.NAMES)}")
         except Exception as error:
             TALLY.failed += 1
             TALLY.failures.append(f"FAIL the rest of {part} ({type(error).__name__}: {error})")
@@ -724,6 +723,9 @@ def main():
         print(f"data and logs are in {root}")
     if TALLY.skipped:
         print(f"{TALLY.skipped} skipped")
+        if FORBIDS_SKIPS:
+            TALLY.failed += TALLY.skipped
+            TALLY.failures.append("FAIL a check was skipped, although every check can run on Linux on x86-64")
     for failure in TALLY.failures:
         print(failure)
     print(f"{TALLY.passed} passed, {TALLY.failed} failed")

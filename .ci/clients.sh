@@ -1,13 +1,10 @@
 #!/usr/bin/env bash
-# Tests our brokers with unmodified Kafka clients: installs the clients and runs clients.py with the given arguments.
+# Installs unmodified Kafka clients, and then runs tests or benchmarks with them.
 #
-#   .ci/clients.sh                     everything
-#   .ci/clients.sh --kills 20          kills more brokers
-#   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
-#                                      full-disk, cleanup, reassignment, quorum, tiered, shares, share-copies, manual, security, upgrade, applications,
-#                                      guests, replay, linux, systems, images, input-shapes, apache
-#   .ci/clients.sh --only some-guests  a part from cleanup on, without the tests that have the marker `long`
-#   .ci/clients.sh --pytest ARGS       runs pytest on those parts, which are in {broker/server,scenarios}/tests/clients
+#   .ci/clients.sh --pytest ARGS       runs pytest, by default on {broker/server,scenarios}/tests/clients
+#   .ci/clients.sh                     runs the checks in clients.py
+#   .ci/clients.sh --kills 20          kills more brokers in them
+#   .ci/clients.sh --only dev,kill     some of them: bad-input, dev, processes, groups, transactions, kill, full-disk
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only apache-cost  a benchmark of a seed on Apache Kafka, beside a cold run and a real cluster
 #   .ci/clients.sh --only apache-election-cost  a benchmark of leader elections per CPU-minute on Apache Kafka
@@ -44,18 +41,27 @@ install() {
 }
 install kcat=kcat javac=default-jdk-headless mvn=maven node=nodejs npm=npm openssl=openssl
 
-[[ $* != *guests* && $* != *systems* && $* = *--only* ]] || install go=golang-go
-[[ $* != *linux* && $* != *system* && $* != *manual* && $* = *--only* ]] || install pg_lsclusters=postgresql
-[[ $* != *images* && $* = *--only* ]] ||
-  install umoci=umoci skopeo=skopeo gosu=gosu musl-gcc=musl-tools busybox=busybox-static go=golang-go pg_lsclusters=postgresql
-# The long part `linux` runs the tests of Debian's Python.
-if [[ ,$* = *[,\ ]linux* || $* != *--only* ]] && ! /usr/bin/python3 -c 'import test.test_os' 2>/dev/null; then
+# Whether the arguments name one of these tests or benchmarks, or let pytest run all its files.
+arguments=$*
+selects() {
+  local name
+  for name in "$@"; do [[ $arguments != *"$name"* ]] || return 0; done
+  [[ $arguments = --pytest* && $arguments != *test_* ]]
+}
+# The same for tests with the marker `long`.
+selects_long() { [[ $arguments != *'not long'* ]] && selects "$@"; }
+
+! selects guests systems services images || install go=golang-go
+! selects linux system manual images || install pg_lsclusters=postgresql
+! selects_long images || install umoci=umoci skopeo=skopeo gosu=gosu musl-gcc=musl-tools busybox=busybox-static
+# A long test in test_linux.py runs the tests of Debian's Python.
+if selects_long linux && ! /usr/bin/python3 -c 'import test.test_os' 2>/dev/null; then
   install "no-such-command=$(/usr/bin/python3 -c 'import sys; print("libpython%d.%d-testsuite" % sys.version_info[:2])')"
 fi
 
-# The long part `guests` boots Debian's kernel on an emulated CPU. The kernel is only unpacked.
+# A long test in test_guests.py boots Debian's kernel on an emulated CPU. The kernel is only unpacked.
 export OTHER_KERNEL=${OTHER_KERNEL:-$home/kernel/vmlinuz}
-if [[ ,$* = *[,_\ ]guests* || $# = 0 ]]; then
+if selects_long guests; then
   install qemu-system-x86_64=qemu-system-x86 busybox=busybox-static
   [ -f "$OTHER_KERNEL" ] || (
     rm -rf "$home/kernel" && mkdir "$home/kernel" && cd "$home/kernel" &&
@@ -64,7 +70,7 @@ if [[ ,$* = *[,_\ ]guests* || $# = 0 ]]; then
   ) || { echo 'clients.sh: set OTHER_KERNEL to a Linux kernel for x86-64' >&2; exit 1; }
 fi
 
-wanted='kafka-python==3.0.12 confluent-kafka==2.16.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.25.0 pytest==8.4.2 psycopg[binary]==3.3.9 antithesis==0.4.0'
+wanted='kafka-python==3.0.12 confluent-kafka==2.16.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.25.0 pytest==8.4.2 psycopg[binary]==3.3.9 antithesis==0.4.0 PyYAML==6.0.2'
 if [ "$(cat "$home/venv/wanted" 2>/dev/null)" != "$wanted" ]; then
   rm -rf "$home/venv"
   python3 -m venv "$home/venv"
@@ -96,7 +102,7 @@ export JUNIT=$home/junit/junit-platform-console-standalone-1.11.4.jar
   -Dartifact=org.junit.platform:junit-platform-console-standalone:1.11.4 >&2)
 
 export MINIO=${MINIO:-$home/minio/bin/minio} TIERED_PLUG_IN=$home/plug-in/kafka-storage-4.3.1-test.jar
-if [[ ! -x $MINIO && ($* = *tiered* || $* != *--only*) ]]; then
+if [ ! -x "$MINIO" ] && selects tiered; then
   command -v micromamba >/dev/null || { echo 'clients.sh: install micromamba, or set MINIO to a minio server' >&2; exit 1; }
   rm -rf "$home/minio"
   micromamba create -q -y -p "$home/minio" -c conda-forge minio-server >&2
@@ -104,9 +110,7 @@ fi
 [[ $* != *tiered-cost* || -f $TIERED_PLUG_IN ]] || (cd "$here/kafka" && mvn -B -q dependency:copy \
   -DoutputDirectory="$home/plug-in" -Dartifact=org.apache.kafka:kafka-storage:4.3.1:jar:test >&2)
 
-if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *apache* || $* = *agent* || $* = *serve-cost* || $* = *upgrade* ||
-  $* = *images* || $* = *blame* || $* = *services* || $* = *replay* || $* = *linux* || $* = *system* || $* = *manual* || $* = *share-copies* ||
-  $* = *input-shapes* || $* != *--only* ]]; then
+if [ -z "${TRIAL:-}" ] && [[ $* =~ --pytest|(agent|apache|election|guest|serve|system|replay)-cost ]]; then
   (cd "$here/.." && cargo build -q -p scenarios --bin trial)
   TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/debug/trial")
 fi
@@ -118,5 +122,6 @@ if [ -z "${BROKER:-}" ]; then
   BROKER=$target/debug/broker
 fi
 export BROKER
-[ "${1:-}" != --pytest ] || exec "$home/venv/bin/python" -B "$here/parts.py" "${@:2}"
+[ "${1:-}" != --pytest ] ||
+  exec "$home/venv/bin/python" -B -m pytest -c "$here/pytest.ini" --rootdir "$here/.." "${@:2}"
 exec "$home/venv/bin/python" -B "$here/clients.py" "$@"

@@ -1,5 +1,6 @@
 """The Java agent: its probes, its delays, and the changed methods."""
 
+import glob
 import os
 import pathlib
 import shutil
@@ -117,10 +118,12 @@ def test_a_hunt_without_the_agent_says_what_it_has_not_searched(tmp_path, races)
 
 @pytest.mark.long
 def test_virtual_threads_are_named_as_not_judged(tmp_path):
-    if subprocess.run(["javac", "--release", "21", "-d", tmp_path, PROGRAMS / "java21/Virtual.java"], check=False).returncode:
-        pytest.skip("virtual threads need Java 21")
+    source = ["--release", "21", "-d", tmp_path, PROGRAMS / "java21/Virtual.java"]
+    compilers = [shutil.which("javac"), *sorted(glob.glob("/usr/lib/jvm/*/bin/javac"))]
+    javac = next((javac for javac in compilers if subprocess.run([javac, *source], check=False).returncode == 0), None)
+    java = (javac or pytest.skip("virtual threads need a JDK of version 21 or later")).removesuffix("c")
     step = 'step = [{ at = "0s", slow-command = { delays = "20ms", one-in = 1 } }]'
     (tmp_path / "slow.toml").write_text(f'name = "slow"\n{step}\n')
     for threads in ["virtual", "platform"]:
-        _, report, _ = trial(tmp_path, "run", "slow.toml", "--seed", 1, "--no-files", "--", "java", "Virtual", threads, "locks")
+        _, report, _ = trial(tmp_path, "run", "slow.toml", "--seed", 1, "--no-files", "--", java, "Virtual", threads, "locks")
         assert any("virtual threads" in one["text"] for one in report["assumptions"]) == (threads == "virtual")

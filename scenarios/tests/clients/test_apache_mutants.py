@@ -3,6 +3,8 @@
 import pytest
 from trials import NEWEST, trial
 
+pytestmark = pytest.mark.long
+
 NO_TIMEOUT = "TransactionStateManager.scala:140:1:jumps"
 NO_BACKOFF = "KafkaRaftClient.java:2875:1:stays"
 LATE_OFFSET = "Partition.scala:1456:2:jumps"

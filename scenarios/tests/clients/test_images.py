@@ -14,6 +14,8 @@ import sys
 import pytest
 from trials import NEWEST, ROOT, trial
 
+pytestmark = pytest.mark.long
+
 SOURCES = ROOT / "scenarios" / "tests" / "images"
 HOME = pathlib.Path(os.environ["KAFKA_LIBS"]).parents[1] / "images"
 COPIES = ["--copies", "in:out", "--expect", "at-least-once", "--records", 30]

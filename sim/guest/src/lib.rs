@@ -24,9 +24,9 @@
 //!
 //! - A differential test runs generated sequences of system calls on the real kernel and in the simulation.
 //!   `CALL_SEEDS=2000 cargo test -p sim-guest` runs more sequences.
-//! - `.ci/clients.sh --only guests` runs real Kafka clients twice per seed, the second time on a busy machine, and
+//! - `.ci/run all pytest:guests` runs real Kafka clients twice per seed, the second time on a busy machine, and
 //!   requires equal fingerprints.
-//! - `.ci/clients.sh --only linux` runs modules of CPython's test suite both ways, and fails on any difference that the
+//! - `.ci/run all pytest:linux` runs modules of CPython's test suite both ways, and fails on any difference that the
 //!   test does not explain. It also kills PostgreSQL and cuts its power, which must lose committed rows only with
 //!   `synchronous_commit=off`.
 #![warn(missing_docs)]

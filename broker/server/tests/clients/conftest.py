@@ -30,5 +30,5 @@ def running_cluster(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def trial():
-    """The path of `trial`. clients.sh does not build it for the few tests of the part `security` that use it."""
-    return os.environ.get("TRIAL") or pytest.skip("TRIAL is not set")
+    """The path of `trial`."""
+    return os.environ["TRIAL"]

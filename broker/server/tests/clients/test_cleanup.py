@@ -11,6 +11,8 @@ import pytest
 from single import Single
 from testbed import BROKER, JAVA, Dev, Process, free_ports, java, run, until
 
+pytestmark = pytest.mark.long
+
 COMPACT = {"cleanup.policy": "compact", "segment.ms": "200", "min.cleanable.dirty.ratio": "0"}
 SNAPSHOTS = ["metadata.log.max.snapshot.interval.ms=1000"]
 

@@ -13,6 +13,8 @@ from confluent_kafka.admin import AdminClient
 from share_groups import start_at_the_beginning, tool, write
 from testbed import BROKER, Process, run, until
 
+pytestmark = pytest.mark.long
+
 RELEASE = "8a84836"
 ROOT = Path(__file__).resolve().parents[4]
 SECONDS = 90
