@@ -117,6 +117,7 @@ impl Hunter {
         let length = match &step.action {
             Action::HoldRequests(fault) => return Some(fault.lasts?.0).filter(|time| *time == lengths::LONG_OUTAGE),
             Action::RefuseRequests(fault) => return Some(fault.lasts?.0),
+            Action::RefuseConnections(fault) | Action::IgnoreConnections(fault) if !is_own => fault.lasts?,
             // The user's limits stay exact for the user's faults.
             _ if is_own || OUTSIDE_ACTIONS.contains(&word) => return None,
             Action::DelayRequest(fault) | Action::DelayResponse(fault) => fault.by,
