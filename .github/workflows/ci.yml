@@ -7,18 +7,19 @@ on:
 permissions:
   contents: read
 concurrency:
-  group: ci-${{ github.ref }}
+  # With the name of the workflow, a push does not cancel the tests of a release on the same branch.
+  group: ci-${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: true
 jobs:
   ci:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         # Tests of upgrades and benchmarks build earlier releases.
         with: { fetch-depth: 0, persist-credentials: false }
       # The tests of tiered storage get their object store from conda-forge.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with: { init-shell: none }
       - uses: Swatinem/rust-cache@v2
       - name: Allow user namespaces, in which the test of a full disk mounts a small one
@@ -27,6 +28,6 @@ jobs:
         env:
           # `tidy` checks the style of the lines that were added since this commit.
           TIDY_BASE: ${{ github.event_name == 'pull_request' && 'HEAD^' || github.event.before }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: failure()
         with: { name: logs, path: "target/ci/*.log" }

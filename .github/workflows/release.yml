@@ -12,7 +12,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - run: .ci/release.sh notes "$GITHUB_REF_NAME"
         if: github.ref_type == 'tag'
@@ -26,16 +26,15 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - name: Install the tools for profile-guided optimization
         run: rustup component add llvm-tools
-      - uses: Swatinem/rust-cache@v2
       - name: Build the archives and wheels for x86-64 and arm64, and compare their runs
         run: .ci/arm64.sh
       - name: Build the container image with Java
         run: .ci/image.sh
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: programs
           if-no-files-found: error
@@ -52,9 +51,9 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: { persist-credentials: false }
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with: { name: programs, path: dist }
       - run: .ci/release.sh publish "$GITHUB_REF_NAME" dist
         env:
@@ -65,11 +64,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: { persist-credentials: false }
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with: { init-shell: none }
-      - uses: Swatinem/rust-cache@v2
       - run: .ci/run tools site
-      - uses: actions/upload-artifact@v4
-        with: { name: site, path: target/site/book, if-no-files-found: error }
+      - uses: actions/upload-artifact@v6
+        with: { name: site, path: target/site/book, include-hidden-files: true, if-no-files-found: error }

@@ -13,14 +13,16 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: { persist-credentials: false }
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with: { init-shell: none }
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run tools playground site
-      - uses: actions/upload-pages-artifact@v3
-        with: { path: target/site/book }
+      # rust-cache would save these folders without their files, and the next build would take them for complete.
+      - run: rm -r target/playground/patched
+      - uses: actions/upload-pages-artifact@v5
+        with: { path: target/site/book, include-hidden-files: true }
   publish:
     needs: build
     runs-on: ubuntu-24.04
@@ -32,4 +34,4 @@ jobs:
       url: ${{ steps.deployment.outputs.page_url }}
     steps:
       - id: deployment
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

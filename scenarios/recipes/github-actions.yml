@@ -16,7 +16,7 @@ jobs:
   install:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         id: cache
         with: { path: kafka-trial, key: "trial-${{ vars.TRIAL_COMMIT }}" }
       - if: steps.cache.outputs.cache-hit != 'true'
@@ -24,7 +24,7 @@ jobs:
           git clone -q --filter=blob:none --no-checkout "$TRIAL_REPOSITORY" trial-source
           git -C trial-source checkout -q "$TRIAL_COMMIT"
           trial-source/install.sh "$TRIAL_REPOSITORY" "$TRIAL_COMMIT" kafka-trial
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with: { name: trial, path: kafka-trial/bin }
 
   explore:
@@ -36,14 +36,14 @@ jobs:
       matrix:
         shard: [0, 1, 2, 3]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v5
+      - uses: actions/download-artifact@v7
         with: { name: trial, path: kafka-trial/bin }
       - run: chmod +x kafka-trial/bin/trial
       - run: kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard ${{ matrix.shard }}/4 --campaign "$GITHUB_RUN_NUMBER" --ci-build-id "$GITHUB_RUN_NUMBER" --out results
         # The merge gives the verdict, also on a shard that is missing.
         continue-on-error: true
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with: { name: "results-${{ matrix.shard }}", path: results }
 
@@ -52,16 +52,16 @@ jobs:
     if: always()
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with: { name: trial, path: kafka-trial/bin }
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with: { pattern: results-*, path: results }
       - run: chmod +x kafka-trial/bin/trial && mkdir report
       - run: kafka-trial/bin/trial merge results --ci-build-id "$GITHUB_RUN_NUMBER" --out report --format github
       - run: kafka-trial/bin/trial merge results --ci-build-id "$GITHUB_RUN_NUMBER" --out report --format junit > report/junit.xml
         if: always()
       # JUnit, the page, and a folder for each failure.
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with: { name: report, path: report }
 
@@ -71,16 +71,16 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v5
+      - uses: actions/download-artifact@v7
         with: { name: trial, path: kafka-trial/bin }
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v5
         with: { path: corpus, key: "corpus-${{ github.run_id }}", restore-keys: corpus- }
       - run: chmod +x kafka-trial/bin/trial
       - run: kafka-trial/bin/trial explore --swarm --corpus corpus --runs "$SEEDS" --campaign "$GITHUB_RUN_NUMBER" --out search --format github
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v5
         if: always()
         with: { path: corpus, key: "corpus-${{ github.run_id }}" }
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with: { name: search, path: search }
