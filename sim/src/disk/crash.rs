@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 /// The unit in which a disk writes atomically.
 pub(crate) const SECTOR: u64 = 512;
 /// The unit in which the kernel writes back.
-const PAGE: u64 = 4096;
+pub(super) const PAGE: u64 = 4096;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fate {

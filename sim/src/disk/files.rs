@@ -222,6 +222,10 @@ impl SimFile {
             _ => None,
         }) {
             takes = below(&mut state.rng, total + 1);
+            // Linux fails between pages, and programs rely on that when they overwrite a small file.
+            if position + takes < len {
+                takes = takes.saturating_sub((position + takes) % super::crash::PAGE);
+            }
             outcome = Err(io_error());
         } else if grows > self.disk.free(state, &self.path) {
             takes = total - grows + self.disk.free(state, &self.path);

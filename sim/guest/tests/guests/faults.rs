@@ -132,3 +132,23 @@ fn a_hole_needs_no_space_and_only_a_changed_file_needs_a_sync() {
     assert_eq!(["truncate -s 1M /data/f", "echo b >> /data/f"].map(|last| ended(sim::DiskFault::Full, last)), expected);
     assert_eq!(["sync /data/f", "echo b >> /data/f; sync /data/f"].map(|last| ended(failing.clone(), last)), expected);
 }
+
+/// PostgreSQL overwrites its control file in this way, and never starts again if the file is a mixture.
+#[test]
+fn a_failed_write_does_not_tear_the_page_that_it_overwrites() {
+    let script = "if [ -e f ]; then cat f; else printf aaaaaaaa > f; sync; sleep 2; printf bbbbbbbb 1<> f 2>&-; fi";
+    for seed in 0..10 {
+        let folder = folder();
+        let program = program(folder.path(), &["sh", "-c", script]);
+        let output = in_world(seed, |world| async move {
+            let guest = Guest::start(&world, "guest", program, None);
+            world.sleep(Duration::from_secs(1)).await;
+            world.install(sim::Fault::Disk(guest.host, sim::DiskFault::WriteError { ppm: 1_000_000 }));
+            assert_eq!(guest.ended(&world).await.end, Some(End::Exited(1)));
+            world.heal();
+            world.start(guest.host);
+            guest.ended(&world).await.output
+        });
+        assert!(["aaaaaaaa", "bbbbbbbb"].contains(&output.as_str()), "seed {seed}: {output}");
+    }
+}
