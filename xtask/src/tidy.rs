@@ -111,33 +111,5 @@ fn check_all(texts: &BTreeMap<String, String>) -> Vec<Finding> {
     }
     findings.extend(imports::check(texts));
     findings.extend(manifests::clippy_files(texts));
-    findings.extend(catalog(texts));
     findings
-}
-
-/// Finds scenario files that are not part of the catalog.
-fn catalog(texts: &BTreeMap<String, String>) -> Vec<Finding> {
-    let embedded = texts.get("scenarios/file/src/catalog.rs").map_or("", String::as_str);
-    let listed = |file: &str| {
-        let path = file.trim_start_matches("scenarios/catalog/").trim_end_matches(".toml");
-        embedded.contains(&format!("\"{path}\""))
-    };
-    let missing = texts.keys().filter(|file| is_catalog(file) && !listed(file));
-    missing.map(|file| Finding::new(file, 0, "add it to scenarios/file/src/catalog.rs")).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn finds_a_scenario_that_is_not_in_the_catalog() {
-        let mut texts = BTreeMap::from([
-            ("scenarios/catalog/isr/one.toml".to_owned(), String::new()),
-            ("scenarios/file/src/catalog.rs".to_owned(), "    \"isr/one\",\n".to_owned()),
-        ]);
-        assert_eq!(catalog(&texts), []);
-        texts.insert("scenarios/catalog/isr/two.toml".to_owned(), String::new());
-        assert_eq!(catalog(&texts).len(), 1);
-    }
 }

@@ -259,7 +259,7 @@ fn the_catalog_has_every_file_of_its_folder() {
         |path: &PathBuf| path.strip_prefix(repository()).expect("inside").to_string_lossy().replace('\\', "/");
     let on_disk: BTreeSet<String> = files.iter().map(relative).collect();
     let listed: BTreeSet<String> = list_catalog().into_iter().map(|entry| entry.path).collect();
-    assert_eq!(listed, on_disk, "catalog.rs must name every file of scenarios/catalog");
+    assert_eq!(listed, on_disk, "each scenario must be directly in a folder of scenarios/catalog");
     assert!(listed.len() >= 20);
 }
 
