@@ -132,6 +132,7 @@ pub struct Disk {
     #[serde(skip_serializing_if = "DiskModel::is_torn")]
     pub model: DiskModel,
     /// Has no effect, because the simulated page cache holds every file. Use the fault `slow-disk` to delay reads.
+    #[serde(skip_serializing_if = "Disk::is_usual_read_latency")]
     pub read_latency: DurationRange,
     /// The latency of a sync.
     pub sync_latency: DurationRange,
@@ -160,6 +161,13 @@ pub enum DiskModel {
 impl DiskModel {
     fn is_torn(&self) -> bool {
         *self == DiskModel::Torn
+    }
+}
+
+impl Disk {
+    /// Earlier releases wrote this value into each scenario that they saved.
+    pub(crate) fn is_usual_read_latency(latency: &DurationRange) -> bool {
+        *latency == Disk::default().read_latency
     }
 }
 

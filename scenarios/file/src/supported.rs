@@ -69,6 +69,10 @@ pub fn config_warnings(scenario: &Scenario) -> Vec<String> {
         lines.extend(warnings.iter().map(|line| line.replace("no effect here", "no effect on our broker")));
     }
 
+    if !super::Disk::is_usual_read_latency(&scenario.disk.read_latency) {
+        lines.push("`read-latency` has no effect; remove it, and use the step `slow-disk` to delay reads".to_owned());
+    }
+
     let broken = broken_rule(scenario);
     lines.extend(broken.map(|rule| format!("the simulation uses a setting that a real cluster refuses: {rule}")));
     lines

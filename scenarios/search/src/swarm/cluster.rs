@@ -67,9 +67,6 @@ fn disk(dice: &mut Dice) -> Disk {
     if dice.percent(40) {
         disk.sync_latency = DurationRange::from_millis(1, dice.spread(4, 40));
     }
-    if dice.percent(20) {
-        disk.read_latency = DurationRange::from_millis(1, dice.spread(2, 20));
-    }
     if dice.percent(40) {
         let most = dice.spread(100, 30_000);
         disk.write_back = DurationRange::from_millis(most / 4, most);
