@@ -20,8 +20,8 @@ SOURCES = ROOT / "scenarios" / "tests" / "images"
 HOME = pathlib.Path(os.environ["KAFKA_LIBS"]).parents[1] / "images"
 COPIES = ["--copies", "in:out", "--expect", "at-least-once", "--records", 30]
 KILL = 'name = "one"\n[[step]]\non = { event = "response", api = "Produce" }\nreplace-command = {}\n'
-# What a run adds to the files of an image.
-GIVEN = r"(^| )/((proc|sys|dev|bb|kafka-trial)\b|(etc)? |etc/(host|resolv|nsswitch|mtab))"
+# What a run adds to the files of an image, with the mount point of a volume.
+GIVEN = r"(^| )/((proc|sys|dev|bb|kafka-trial)\b|(etc|.*/data)? |etc/(host|resolv|nsswitch|mtab))"
 HUNT = ["hunt", "--simulated", "--fail-fast", "--tries", 1]
 STORE = ["--compose", "compose.yaml", "--feed", "orders", "--records", 60, "--check", shlex.join([sys.executable, "check.py"])]
 

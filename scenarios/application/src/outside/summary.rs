@@ -238,6 +238,7 @@ impl Outside {
             (Some(Ending::Exited(Exit::NotStarted(_))), _) => None,
             _ if activity.old_versions.may_block() => None,
             (_, true) => Some("A client connected, but sent no valid request; check its security.protocol".to_owned()),
+            (_, false) if self.is_system() => Some("No service connected to Kafka".to_owned()),
             (_, false) => {
                 Some("No client connected; the command gets the addresses in KAFKA_BOOTSTRAP_SERVERS".to_owned())
             }
