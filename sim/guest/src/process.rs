@@ -4,7 +4,7 @@ use crate::api::Failure;
 use crate::protocol::{Question, Reply, Setup, ToGuest, ToWorld, Wire};
 use crate::real_files::{self, RealFiles};
 use std::io::{self, Read, Write};
-use std::process::Child;
+use std::process::{Child, ChildStdin, ChildStdout};
 use std::sync::Arc;
 
 /// The loader splits a long turn, so only a damaged frame is longer.
@@ -16,11 +16,9 @@ const SETUP_PART_BYTES: usize = 256 << 10;
 mod real {
 
     use std::io::{self, Write};
-    use std::os::fd::{AsRawFd, OwnedFd};
+    use std::os::fd::AsRawFd;
     use std::process::{Child, Command, Stdio};
     use std::sync::OnceLock;
-
-    pub(super) use std::os::unix::net::UnixStream as Socket;
 
     pub(super) static LOADER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/loader"));
 
@@ -37,23 +35,20 @@ mod real {
             .map_err(|error| io::Error::other(error.clone()))
     }
 
-    pub(super) fn start(image: Option<std::fs::File>) -> io::Result<(Child, Socket)> {
-        let (ours, theirs) = Socket::pair()?;
+    /// The link is two pipes, because a turn through a socket takes much more CPU time.
+    pub(super) fn start(image: Option<&std::fs::File>) -> io::Result<Child> {
         let mut command = Command::new(format!("/proc/self/fd/{}", loader()?.as_raw_fd()));
         std::os::unix::process::CommandExt::arg0(&mut command, "simulated-guest");
-        command.env_clear().stdin(OwnedFd::from(theirs)).stderr(Stdio::piped());
-        command.stdout(image.map_or_else(Stdio::null, Stdio::from));
-        Ok((command.spawn()?, ours))
+        command.args(image.map(crate::path_of_open)).env_clear();
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
     }
 }
 
 #[cfg(not(has_guests))]
 mod real {
-    pub(super) use std::net::TcpStream as Socket;
-
     pub(super) static LOADER: &[u8] = &[];
 
-    pub(super) fn start(_: Option<std::fs::File>) -> std::io::Result<(std::process::Child, Socket)> {
+    pub(super) fn start(_: Option<&std::fs::File>) -> std::io::Result<std::process::Child> {
         Err(std::io::Error::other("they need Linux on x86-64"))
     }
 }
@@ -69,16 +64,32 @@ pub fn image_key() -> u64 {
 /// Dropping it ends all processes of the guest.
 pub(crate) struct Process {
     supervisor: Child,
-    link: io::BufReader<real::Socket>,
+    /// `None` once the guest has been stopped.
+    link: Option<Link>,
     buffer: Vec<u8>,
     files: Arc<dyn RealFiles>,
+    /// The loader opens the image through this descriptor.
+    _image: Option<std::fs::File>,
+}
+
+struct Link {
+    to_guest: ChildStdin,
+    from_guest: io::BufReader<ChildStdout>,
+}
+
+fn if_open(link: &mut Option<Link>) -> io::Result<&mut Link> {
+    link.as_mut().ok_or_else(|| io::ErrorKind::BrokenPipe.into())
 }
 
 impl Process {
     /// The loader loads an image that has bytes, and can save into an empty one.
     pub(crate) fn start(image: Option<std::fs::File>, files: Arc<dyn RealFiles>) -> Result<Self, Failure> {
-        let (supervisor, socket) = real::start(image).map_err(|error| Failure::Machine(error.to_string()))?;
-        Ok(Process { supervisor, link: io::BufReader::with_capacity(1 << 16, socket), buffer: Vec::new(), files })
+        let mut supervisor = real::start(image.as_ref()).map_err(|error| Failure::Machine(error.to_string()))?;
+        let link = supervisor.stdin.take().zip(supervisor.stdout.take()).map(|(to_guest, from_guest)| Link {
+            to_guest,
+            from_guest: io::BufReader::with_capacity(1 << 16, from_guest),
+        });
+        Ok(Process { supervisor, link, buffer: Vec::new(), files, _image: image })
     }
 
     /// Sends the world's first turn, and returns that of the guest.
@@ -103,16 +114,17 @@ impl Process {
         fill(&mut self.buffer);
         let length = u32::try_from(self.buffer.len() - 4).map_err(io::Error::other)?.to_le_bytes();
         self.buffer[..4].copy_from_slice(&length);
-        self.link.get_mut().write_all(&self.buffer)
+        if_open(&mut self.link)?.to_guest.write_all(&self.buffer)
     }
 
     /// Answers the guest's questions until its turn ends.
     fn receive(&mut self, setup: &mut dyn Iterator<Item = Setup>) -> io::Result<Vec<ToWorld>> {
         let (mut turn, mut length, mut held) = (Vec::new(), [0; 4], None);
         while !matches!(turn.last(), Some(ToWorld::Report { .. })) {
-            self.link.read_exact(&mut length)?;
+            let from_guest = &mut if_open(&mut self.link)?.from_guest;
+            from_guest.read_exact(&mut length)?;
             self.buffer.resize((u32::from_le_bytes(length) as usize).min(MAX_FRAME_BYTES), 0);
-            self.link.read_exact(&mut self.buffer)?;
+            from_guest.read_exact(&mut self.buffer)?;
             let mut rest = &self.buffer[..];
             while !rest.is_empty() {
                 turn.push(
@@ -141,7 +153,7 @@ impl Process {
 
     /// The guest waits on the link whenever the world runs, so it ends when the link does.
     fn stop(&mut self) -> Option<i32> {
-        let _ = self.link.get_ref().shutdown(std::net::Shutdown::Both);
+        self.link = None;
         self.supervisor.wait().ok().map(|status| status.code().unwrap_or(128 + 9))
     }
 

@@ -46,7 +46,7 @@ impl Running {
         files: OpenFiles,
         setup: Vec<Setup>,
     ) -> Result<(Self, Vec<ToWorld>), String> {
-        let turn = process.set_up(setup.into_iter().chain(inherited(env)))?;
+        let turn = process.set_up(setup.into_iter().chain(files.take_contents()).chain(inherited(env)))?;
         let mut state = State { env: env.clone(), process, files, has_ended: false };
         state.secure(&turn);
 

@@ -4,12 +4,15 @@ use super::Work;
 use crate::protocol::Setup;
 use broker_env::File;
 use broker_types::lean::LeanMap;
+use bytes::Bytes;
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A start reads files in pieces of this size, and leaves out the pages of zeros.
 const PIECE: usize = 16 << 20;
 const ZEROS: [u8; 4096] = [0; 4096];
+/// The most bytes in one message to the loader. Small messages reuse their memory, which stays in the CPU's cache.
+const MESSAGE_BYTES: usize = 32 << 10;
 
 struct OpenFile {
     file: Arc<dyn File>,
@@ -18,6 +21,25 @@ struct OpenFile {
     synced: u64,
     /// Of a write that no call has waited for.
     error: Option<io::Error>,
+    /// What a former start has left and the loader has not received yet, by position.
+    restored: Vec<(u64, Bytes)>,
+}
+
+/// The parts of a piece between its pages of zeros, each with its offset in the piece.
+fn filled_parts(piece: &Bytes) -> Vec<(usize, Bytes)> {
+    let mut ranges: Vec<std::ops::Range<usize>> = Vec::new();
+    let pages = (0..).step_by(ZEROS.len()).zip(piece.chunks(ZEROS.len()));
+    for (at, page) in pages.filter(|(_, page)| **page != ZEROS[..page.len()]) {
+        match ranges.last_mut() {
+            Some(last) if last.end == at => last.end += page.len(),
+            _ => ranges.push(at..at + page.len()),
+        }
+    }
+
+    // A slice keeps the whole piece in memory, and Kafka has many large indexes that are nearly empty.
+    let is_sparse = ranges.iter().map(ExactSizeIterator::len).sum::<usize>() < piece.len() / 8;
+    let part = |range| if is_sparse { Bytes::copy_from_slice(&piece.slice(range)) } else { piece.slice(range) };
+    ranges.into_iter().map(|range| (range.start, part(range))).collect()
 }
 
 /// By inode. Clones are the same table.
@@ -30,7 +52,7 @@ impl OpenFiles {
     }
 
     pub(super) fn insert(&self, inode: u32, file: Arc<dyn File>) {
-        self.lock().insert(inode, OpenFile { file, changes: 1, synced: 0, error: None });
+        self.lock().insert(inode, OpenFile { file, changes: 1, synced: 0, error: None, restored: Vec::new() });
     }
 
     pub(super) fn contains(&self, inode: u32) -> bool {
@@ -45,25 +67,31 @@ impl OpenFiles {
         self.lock().remove(&inode).is_some()
     }
 
-    /// Adds a file that a former start has left, and the messages that give the loader its content.
+    /// Adds a file that a former start has left, and its size to `setup`. [`OpenFiles::take_contents`] has its bytes.
     pub(super) async fn restore(&self, inode: u32, file: Arc<dyn File>, setup: &mut Vec<Setup>) -> io::Result<()> {
         setup.push(Setup::Size { inode, size: file.len() });
+        let mut restored = Vec::new();
         for start in (0..file.len()).step_by(PIECE) {
-            let piece = file.read_at(start, PIECE).await?;
-            let pages = (start..).step_by(ZEROS.len()).zip(piece.chunks(ZEROS.len()));
-            for (at, page) in pages.filter(|(_, page)| **page != ZEROS[..page.len()]) {
-                match setup.last_mut() {
-                    Some(Setup::Content { position, data, .. })
-                        if *position + data.len() as u64 == at && data.len() < 1 << 20 =>
-                    {
-                        data.extend_from_slice(page);
-                    }
-                    _ => setup.push(Setup::Content { inode, position: at, data: page.to_vec() }),
-                }
-            }
+            let parts = filled_parts(&file.read_at(start, PIECE).await?);
+            restored.extend(parts.into_iter().map(|(at, part)| (start + at as u64, part)));
         }
         self.insert(inode, file);
+        self.lock().entry(inode).and_modify(|open| open.restored = restored);
         Ok(())
+    }
+
+    /// The messages that give the loader the restored files. Building them one by one saves a copy of the disk.
+    pub(crate) fn take_contents(&self) -> impl Iterator<Item = Setup> + use<> {
+        let mut parts = Vec::new();
+        for (inode, open) in self.lock().iter_mut() {
+            parts.extend(std::mem::take(&mut open.restored).into_iter().map(|part| (*inode, part)));
+        }
+        parts.into_iter().flat_map(|(inode, (start, part))| {
+            (0..part.len()).step_by(MESSAGE_BYTES).map(move |at| {
+                let data = part[at..part.len().min(at + MESSAGE_BYTES)].to_vec();
+                Setup::Content { inode, position: start + at as u64, data }
+            })
+        })
     }
 
     /// `None` if the disk does not keep this file.
@@ -75,7 +103,7 @@ impl OpenFiles {
     }
 
     /// Returns fewer bytes if the disk has filled up. After an error, the file has its former length.
-    pub(super) async fn write(&self, inode: u32, position: u64, data: bytes::Bytes) -> io::Result<u64> {
+    pub(super) async fn write(&self, inode: u32, position: u64, data: Bytes) -> io::Result<u64> {
         let count = data.len() as u64;
         let Some(file) = self.to_change(inode) else { return Ok(count) };
         let before = file.len();

@@ -6,6 +6,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::ops::Range;
 
+const STANDARD_INPUT: u64 = 0;
+const STANDARD_OUTPUT: u64 = 1;
+
 /// # Safety
 /// Each pointer among the arguments must be valid for the call, and the call must not change memory that Rust refers to otherwise.
 pub(super) unsafe fn raw<const N: usize>(call: u32, arguments: [u64; N]) -> Answer {
@@ -48,7 +51,9 @@ pub(crate) fn exit(code: u64) -> ! {
     }
 }
 
+/// The link to the world is two pipes, the standard input and output. Callers name both by the descriptor of the input.
 pub(crate) fn write_all(file: u64, mut data: &[u8]) -> Answer<()> {
+    let file = if file == STANDARD_INPUT { STANDARD_OUTPUT } else { file };
     while !data.is_empty() {
         match drain(__NR_write, file, data, 0) {
             Err(EINTR) => {}

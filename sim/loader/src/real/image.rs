@@ -1,13 +1,14 @@
 //! Saves the memory of a guest and of its kernel to a file, and loads it into another process at the same addresses.
 //!
-//! The world gives the file as standard output. Only the loader that has written it, on the same kind of CPU, can load it.
+//! The loader's only argument is the path of the file. Only the loader that has written an image, on the same kind of
+//! CPU, can load the image.
 
 use super::calls::{self, plain, raw};
 use super::{SHARED, heap, memory};
 use crate::abi::*;
 use alloc::vec::Vec;
 
-const IMAGE: u64 = 1;
+const IMAGE: u64 = 3;
 /// Longer data is mapped, so that guests share it until they change it. Each such range is one more mapping for Linux.
 const MOST_COPIED: u64 = 8 * PAGE;
 
@@ -20,6 +21,26 @@ const PROTECT: u64 = 2;
 const FILE: u64 = 3;
 /// The address is that of the system.
 const END: u64 = 4;
+
+/// Gives the image its descriptor. An empty image is opened for writing, and any other image for reading.
+///
+/// # Safety
+/// `path` must be 0 if there is no image, or else the address of a string that ends with a zero.
+pub(super) unsafe fn open(path: u64) -> Answer<()> {
+    // Standard input, output and error are open, so the next file gets this descriptor.
+    calls::close(IMAGE);
+    if path == 0 {
+        return Ok(());
+    }
+    // SAFETY: the caller's promise.
+    let open = |flags: u32| require(unsafe { raw(__NR_open, [path, flags.into()]) }? == IMAGE, EBADF);
+    open(O_RDONLY)?;
+    if plain(__NR_lseek, [IMAGE, 0, SEEK_END.into()])? == 0 {
+        calls::close(IMAGE);
+        open(O_WRONLY)?;
+    }
+    Ok(())
+}
 
 fn put(words: [u64; 6]) -> Answer<()> {
     calls::write_all(IMAGE, words.map(u64::to_le_bytes).as_flattened())

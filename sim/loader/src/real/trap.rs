@@ -370,6 +370,7 @@ pub(crate) fn start<S: System>(stack: u64) -> ! {
         let flags = MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED;
         raw(__NR_mmap, [SHARED, SHARED_SIZE, (PROT_READ | PROT_WRITE).into(), flags.into(), u64::MAX])
             .expect("cannot map the heap");
+        image::open(*(stack as *const u64).add(2)).expect("cannot open the image");
     }
     end_with_parent();
     // In a session of their own, the processes get no signals from the terminal.
