@@ -1,10 +1,30 @@
-"""What a run of the shop costs, and how that grows with its records."""
+"""What a run of the shop costs, and how that grows with its records. BASELINE, an earlier build, adds a whole hunt."""
 
+import json
+import os
 import resource
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tables import print_table
 from trials import EXAMPLES, shop_path, trial
+
+SHOP = ["--feed", "orders", "--system", str(EXAMPLES / "shop" / "shop.toml")]
+
+
+def hunt_seconds(program: str, folder: Path) -> float:
+    """Returns the CPU time of a passing hunt of the shop, with that of all its processes."""
+    folder.mkdir()
+    command = [program, "--format", "json", "--progress", "none", "hunt", "--simulated", "--jobs", "1", *SHOP]
+    with (folder / "hunt.json").open("w") as output:
+        hunt = subprocess.Popen(command, cwd=folder, stdout=output, env={**os.environ, "PATH": shop_path()})
+    _, status, usage = os.wait4(hunt.pid, 0)
+    hunt.returncode = os.waitstatus_to_exitcode(status)
+
+    report = (folder / "hunt.json").read_text()
+    assert hunt.returncode == 0 and json.loads(report)["runs"] == 51, report[:2000]
+    return usage.ru_utime + usage.ru_stime
 
 
 def system_cost(folder: Path) -> None:
@@ -13,9 +33,14 @@ def system_cost(folder: Path) -> None:
 
     def seconds(records: int) -> float:
         before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
-        shop = ["--feed", "orders", "--records", records, "--system", EXAMPLES / "shop" / "shop.toml"]
-        code, report, _ = trial(folder, "run", "calm.toml", "--seed", 1, *shop, PATH=shop_path())
+        code, report, _ = trial(folder, "run", "calm.toml", "--seed", 1, "--records", records, *SHOP, PATH=shop_path())
         assert code == 0, report["reasons"]
         return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
 
     print_table({"CPU-seconds for a run of the shop, with its setup": [seconds(3000), seconds(300)]}, "3,000 records | 300 records")
+
+    if baseline := os.environ.get("BASELINE"):
+        # The hunts run side by side, so that other load slows both down alike.
+        with ThreadPoolExecutor() as pool:
+            hunts = pool.map(hunt_seconds, [os.environ["TRIAL"], baseline], [folder / "own", folder / "baseline"])
+        print_table({"CPU-seconds for a hunt of the shop": list(hunts)}, "TRIAL | BASELINE")

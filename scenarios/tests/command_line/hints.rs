@@ -45,6 +45,39 @@ fn a_silent_probe_for_ipv6_is_not_named_as_a_cause() {
 }
 
 #[test]
+fn an_application_that_falls_silent_after_a_fault_hangs_before_the_time_limit() {
+    // The first process copies a part of the input. Only the second process pauses before its work.
+    let script = r"
+        echo >> /tmp/starts
+        case $(wc -l < /tmp/starts) in
+            1) ./copy; sleep 0.5 ;;
+            2) sleep $1 ;;
+        esac
+        ./copy
+        sleep 1000";
+    let Some(user) = user("[[step]]\nat = '1s'\nkill-command = { down = '1s' }", script) else { return };
+
+    let run = format!("{RUN} {COPIES} --rate 10/s");
+    let hang = ["the command hung: it stood still for 33", "had stopped fetching", "raise --quiet-time"];
+    let printed = user.sees(&format!("{run} -- sh app.sh 400"), 10, &hang);
+    assert!(!printed.contains("time limit"), "{printed}");
+    for slow in ["-- sh app.sh 300", "--quiet-time 420s -- sh app.sh 400"] {
+        user.sees(&format!("{run} {slow}"), 0, &["out has 20 of 20 keys of in"]);
+    }
+}
+
+#[test]
+fn a_passing_run_names_a_process_that_wakes_up_very_often() {
+    let script = "mkfifo /tmp/silent; exec 3<>/tmp/silent; while ((SECONDS < 12)); do read -t $1 <&3; done; ./copy";
+    let Some(user) = user("", script) else { return };
+
+    for (pause, is_named) in [("0.001", true), ("0.1", false)] {
+        let printed = user.sees(&format!("{RUN} {COPIES} -- bash app.sh {pause}"), 0, &[]);
+        assert_eq!(printed.contains("Timers woke the command"), is_named, "{printed}");
+    }
+}
+
+#[test]
 fn a_hang_names_a_process_that_wakes_up_very_often() {
     let script = "mkfifo /tmp/silent; exec 3<>/tmp/silent; ./copy; while :; do read -t $1 <&3; done";
     let Some(user) = user("", script) else { return };

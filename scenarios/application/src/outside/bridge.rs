@@ -54,6 +54,8 @@ struct Bridge {
     /// The event loop is not asked at all before this time.
     skips_until: SimTime,
     has_skipped: bool,
+    /// [`progress::Observation::is_idle`] held at the last turn, and the run was not ending.
+    is_idle: bool,
 }
 
 /// The process of the outside clients' host. It returns when they are done.
@@ -88,6 +90,7 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, o
         granted: 0,
         skips_until: start,
         has_skipped: false,
+        is_idle: false,
     };
     if let Some(application) = &outside.application {
         simulated::run(&mut bridge, application).await;
@@ -291,6 +294,7 @@ impl Bridge {
     /// `is_hindered`: a fault keeps the command from working.
     fn reason_to_stop(&mut self, tick: u64, is_hindered: bool) -> Option<Stop> {
         self.tick = tick;
+        self.is_idle = false;
         let Surroundings { scene, outside, .. } = &self.around;
         let (news, history_bytes) = scene.recorder.wire(|wire| (wire.take_news(), wire.bytes()))?;
         let news = state::publish(scene, news);
@@ -314,6 +318,7 @@ impl Bridge {
             let seen = self.observe(&news, is_hindered);
             self.note_work(has_written || seen.is_some_and(|seen| seen.is_unfinished()));
             stop = seen.and_then(|seen| self.step(progress::Input::Observed(seen)));
+            self.is_idle = stop.is_none() && seen.is_some_and(|seen| seen.is_idle());
         }
         if stop == Some(Stop::TimeLimit) {
             return stop;

@@ -2,10 +2,14 @@
 
 use super::copies::Shortfall;
 use super::habits::Risk;
-use super::progress::{Hang, LastStart, Missing};
+use super::progress::{Hang, LastStart, Missing, Overdue};
+use super::wakeups::Frequent;
 use super::{Activity, Ending, Judged, Outside, Seen, Stop};
 use checker::{OpKind, Outcome};
 use reports::text::{counted, moment};
+
+/// Frequent wakeups for this many seconds are worth a line even if the application has caught up.
+const NOTICEABLE_SECONDS: u64 = 10;
 
 /// Whether a log now starts after a record that the application has written to it.
 fn has_deleted_output(seen: &Seen<'_>) -> bool {
@@ -36,9 +40,23 @@ impl Outside {
         };
 
         let who = if self.is_system() { "system" } else { "command" };
-        let limit = if start.is_late { ", and had not caught up at the time limit" } else { "" };
+        let limit = match start.overdue {
+            Some(Overdue::TimeLimit) => ", and had not caught up at the time limit",
+            Some(Overdue::Silence) => ", and had stopped fetching",
+            None => "",
+        };
         let seconds = activity.standstill.as_ref()?.time.as_secs();
         Some(format!("the {who} hung: it stood still for {seconds} s without a fault{limit}. {result}"))
+    }
+
+    /// A sentence about the process that has woken up very often for the longest time, if for `least_seconds` or more.
+    fn frequent_wakeups(&self, activity: &Activity, least_seconds: u64) -> Option<String> {
+        let frequent = activity.wakeups.most_frequent().filter(|frequent| frequent.seconds >= least_seconds)?;
+        let Frequent { instance, seconds, per_second } = frequent;
+        let who = self.who(instance);
+        Some(format!(
+            "Timers woke {who} {per_second} times per second for {seconds} s, which slows the simulation down."
+        ))
     }
 
     /// Adds what the wire and the application's output show, if one of its checks has failed.
@@ -50,7 +68,7 @@ impl Outside {
         let failed = judged.checks.iter().filter(|check| check.violations_in_all > 0);
         let failed: Vec<&str> = failed.map(|check| &*check.id).collect();
         if failed.is_empty() || self.has_failed_at_start(activity) {
-            return;
+            return judged.lines.extend(self.frequent_wakeups(activity, NOTICEABLE_SECONDS));
         }
 
         // A check of the user can fail for a loss and for a repetition.
@@ -70,6 +88,10 @@ impl Outside {
         if is_behind && let Some(standstill) = &activity.standstill {
             lines.extend_from_slice(&standstill.lines);
         }
+        if is_behind && activity.last_start.as_ref().is_some_and(|start| start.overdue == Some(Overdue::Silence)) {
+            lines.push("If the application may pause for so long, raise --quiet-time.".to_owned());
+        }
+        lines.extend(self.frequent_wakeups(activity, if is_behind { 1 } else { NOTICEABLE_SECONDS }));
 
         let instances = self.application.as_ref().map_or(0, |application| application.options.instances as usize);
         lines.extend(activity.output.frequent_error(instances).map(|(line, count, instance)| {

@@ -54,6 +54,8 @@ pub(super) struct Habits {
     pub(super) timeouts: LeanMap<&'static str, Duration>,
     /// When each API was first and last used.
     used: LeanMap<ApiKey, (SimTime, SimTime)>,
+    /// The number of requests, without Metadata and ApiVersions.
+    pub(super) requests: u64,
     pub(super) has_librdkafka: bool,
     /// The error of the latest OffsetFetch.
     pub(super) refused_offsets: Option<ErrorCode>,
@@ -85,6 +87,7 @@ impl Habits {
         self.impossible_errors.extend(impossible_errors(request, header.api_version).iter().map(|error| (api, *error)));
         self.has_librdkafka |= client == "rdkafka";
         self.used.entry(api).or_insert((now, now)).1 = now;
+        self.requests += u64::from(!matches!(api, ApiKey::Metadata | ApiKey::ApiVersions));
 
         let millis = |count: i32| Duration::from_millis(count.try_into().unwrap_or(0));
         match request {

@@ -3,6 +3,7 @@
 //! Requests and responses keep their order, so a held request holds those behind it, and a refusal waits for earlier responses.
 
 use super::progress::Work;
+use super::woken::Woken;
 use super::{Output, Outside, refusal};
 use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::NodeId;
@@ -138,6 +139,9 @@ pub(super) struct Link {
     /// The bytes of the next response that the client has already got.
     passed: usize,
     is_hung_up: bool,
+    woken: Woken,
+    /// The last move has left something to do that no wakeup announces, or the client has acted since.
+    has_work: bool,
 }
 
 impl Link {
@@ -164,6 +168,8 @@ impl Link {
             arrived: BytesMut::new(),
             passed: 0,
             is_hung_up: false,
+            woken: Woken::default(),
+            has_work: false,
         }
     }
 
@@ -217,12 +223,14 @@ impl Link {
             substitute: None,
         };
         self.waiting.push_back(call);
+        self.has_work = true;
         self.waiting.back()?.api()
     }
 
     /// The client has closed the connection. Its last requests still arrive, unless they are held.
     pub(super) fn hang_up(&mut self) {
         self.is_hung_up = true;
+        self.has_work = true;
     }
 
     /// What the client waits for.
@@ -249,6 +257,17 @@ impl Link {
 
     /// Moves what can move now. Returns false when the connection has ended.
     pub(super) fn advance(&mut self, around: &Surroundings, cx: &mut Context<'_>, out: &mut Vec<Output>) -> bool {
+        // In real time, each tick polls each link.
+        let has_work = self.has_work || around.outside.application.is_none();
+        let Some(waker) = self.woken.waker(cx, has_work) else { return true };
+        let is_open = self.poll(around, &mut Context::from_waker(&waker), out);
+
+        let has_response = self.sent.front().is_some_and(|call| call.response.is_some());
+        self.has_work = has_response || self.is_hung_up || !self.waiting.is_empty();
+        is_open
+    }
+
+    fn poll(&mut self, around: &Surroundings, cx: &mut Context<'_>, out: &mut Vec<Output>) -> bool {
         if let Socket::Connecting(connecting) = &mut self.socket {
             match Pin::new(connecting).poll(cx) {
                 Poll::Ready(Ok(connection)) => self.socket = Socket::Open(connection),

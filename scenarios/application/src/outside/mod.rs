@@ -48,6 +48,7 @@ mod state;
 mod summary;
 mod traffic;
 mod wakeups;
+mod woken;
 
 pub(crate) use activity::{Activity, Ending};
 pub(crate) use printing::plain_text;

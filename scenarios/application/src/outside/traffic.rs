@@ -10,6 +10,8 @@ use std::time::Duration;
 
 /// How often the runner looks for new steps.
 const POLL: Duration = Duration::from_millis(20);
+/// How often the runner looks at a simulated application once the last fault is over.
+const POLL_AFTER_FAULTS: Duration = Duration::from_millis(200);
 
 /// The most steps from the control interface.
 const MAX_STEPS: usize = 10_000;
@@ -69,7 +71,10 @@ pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
             shared.mailbox(|mailbox| mailbox.account = account);
         }
 
-        traffic.run_until(now + POLL).await;
+        let are_faults_over = outside.application.is_some()
+            && shared.mailbox(|mailbox| mailbox.has_schedule && mailbox.is_calm)
+            && traffic.faults.unfired().all(|step| matches!(step.action, Action::Heal(_)));
+        traffic.run_until(now + if are_faults_over { POLL_AFTER_FAULTS } else { POLL }).await;
         if shared.mailbox(|mailbox| mailbox.ends_faults) {
             schedule.steps.drain(..).for_each(|step| traffic.faults.add(step, now));
             traffic.faults.call_off();
@@ -77,7 +82,11 @@ pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
         }
         if outside.plan.goal.feed.is_some() || outside.plan.goal.has_check || outside.is_system() {
             let is_calm = traffic.faults.is_calm();
-            shared.mailbox(|mailbox| mailbox.is_calm = is_calm);
+            shared.mailbox(|mailbox| {
+                if std::mem::replace(&mut mailbox.is_calm, is_calm) != is_calm {
+                    mailbox.wake_bridge();
+                }
+            });
         }
     }
 

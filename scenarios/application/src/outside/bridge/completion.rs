@@ -2,7 +2,8 @@
 
 use super::{Bridge, is_refusal};
 use crate::outside::activity::Standstill;
-use crate::outside::progress::{Completion, Input, LastStart, Observation, Output, Rules, Work};
+use crate::outside::guests::CommandOptions;
+use crate::outside::progress::{Completion, Input, LastStart, Observation, Output, Overdue, Rules, Work};
 use crate::outside::{Outside, Stop};
 use broker_types::MonoTime;
 use scenarios_runner::recorder::wire::News;
@@ -11,6 +12,7 @@ use std::time::Duration;
 /// Returns `None` if nothing shows how far the application is. It then has to end by itself.
 pub(super) fn machine(outside: &Outside) -> Option<Completion> {
     let goal = &outside.plan.goal;
+    let time_limit = outside.application.as_ref().map(|application| application.options.time_limit);
     let rules = Rules {
         is_simulated: outside.application.is_some(),
         has_command: outside.plan.has_command,
@@ -18,6 +20,7 @@ pub(super) fn machine(outside: &Outside) -> Option<Completion> {
         has_check: goal.has_check,
         is_system: outside.is_system(),
         quiet_time: goal.quiet_time,
+        extra_time: time_limit.unwrap_or_default().saturating_sub(CommandOptions::TIME_LIMIT),
     };
     (goal.feed.is_some() || rules.is_system).then(|| Completion::new(rules))
 }
@@ -49,6 +52,7 @@ impl Bridge {
 
         Some(Observation {
             steps: self.backlog.steps,
+            requests: activity.habits.requests,
             lacks_copies: self.backlog.unwritten > 0,
             is_read: self.backlog.is_read(),
             is_committed: self.backlog.is_committed(),
@@ -75,7 +79,7 @@ impl Bridge {
             match output {
                 Output::RecordStandstill(time) => self.record_standstill(time),
                 Output::EndFaults => self.around.scene.shared.mailbox(|mailbox| mailbox.ends_faults = true),
-                Output::StopClients { is_late } => self.stop_clients(is_late),
+                Output::StopClients { overdue } => self.stop_clients(overdue),
                 Output::StartClients => self.start_clients(),
                 Output::Finish => stop = Some(Stop::CaughtUp),
                 Output::TimeOut => stop = Some(Stop::TimeLimit),
@@ -87,23 +91,19 @@ impl Bridge {
     fn record_standstill(&self, time: Duration) {
         let mut activity = self.around.outside.activity();
         let positions = self.around.scene.shared.view(|view| self.backlog.describe(view));
-        let wakeups = activity.wakeups.most_frequent(self.around.world.now()).map(|instance| {
-            let who = self.around.outside.who(instance);
-            format!("Timers woke {who} every few milliseconds or faster, which slows the simulation down.")
-        });
-        let lines = [positions, activity.habits.last_request(), activity.habits.missing_offsets(), wakeups];
+        let lines = [positions, activity.habits.last_request(), activity.habits.missing_offsets()];
         activity.output.note_signal();
         activity.standstill = Some(Standstill { time, lines: lines.into_iter().flatten().collect() });
     }
 
-    fn stop_clients(&mut self, is_late: bool) {
+    fn stop_clients(&mut self, overdue: Option<Overdue>) {
         self.commands.stop_clients(&mut self.outputs);
 
         let at = Duration::from_nanos(self.around.scene.now().0);
         self.around.scene.shared.facts(|facts| facts.last_restart = Some(at));
         let mut activity = self.around.outside.activity();
         activity.notices.is_in_last_start = true;
-        activity.last_start = Some(LastStart { at, is_late, ..LastStart::default() });
+        activity.last_start = Some(LastStart { at, overdue, ..LastStart::default() });
     }
 
     fn start_clients(&mut self) {

@@ -9,7 +9,7 @@ use reports::guests::Downtime;
 use reports::guests::ServiceEvent;
 use scenarios_runner::cluster::mailbox::Interference;
 use scenarios_runner::recorder::START;
-use sim::SimTime;
+use sim::{SimTime, World};
 use sim_guest::Failure;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
@@ -17,6 +17,8 @@ use std::time::Duration;
 
 /// The longest sleep. Time limits and quiet times end without an event.
 const REST: Duration = Duration::from_millis(20);
+/// The longest sleep while the application is idle and no fault is active. Only quiet times run then.
+const IDLE_REST: Duration = Duration::from_millis(200);
 /// How long messages wait, so that the steps that wait for them fire first.
 const TURN_OF_STEPS: Duration = Duration::from_micros(50);
 /// How long an instance that was cut off counts as busy. librdkafka waits up to this long before it connects again.
@@ -53,18 +55,30 @@ pub(super) async fn run(bridge: &mut Bridge, application: &Application) {
     let (start, used, feeding_time) = (world.now(), Duration::ZERO, application.options.goal.feeding_time());
     let mut driver = Driver { bridge, guests, application, start, now: start, used, feeding_time, over_since: None };
     while !driver.is_over() {
-        let mut rest = std::pin::pin!(world.sleep(REST));
         std::future::poll_fn(|cx| {
             driver.turn(cx);
-            if driver.has_events() || driver.is_over() { Poll::Ready(()) } else { rest.as_mut().poll(cx) }
+            Poll::Ready(())
         })
         .await;
+        if !driver.has_events() && !driver.is_over() {
+            rest(&world, if driver.bridge.is_idle { IDLE_REST } else { REST }).await;
+        }
         if driver.has_events() {
             world.sleep(TURN_OF_STEPS).await;
         }
         let panicked: Vec<Arrival> = driver.guests.panicked(&driver.bridge.around).collect();
         panicked.into_iter().for_each(|arrival| driver.apply(arrival));
     }
+}
+
+/// Sleeps until something wakes the task, but at most for `longest`.
+async fn rest(world: &World, longest: Duration) {
+    let mut timer = std::pin::pin!(world.sleep(longest));
+    let mut has_slept = false;
+    let poll = |cx: &mut Context<'_>| {
+        if std::mem::replace(&mut has_slept, true) { Poll::Ready(()) } else { timer.as_mut().poll(cx) }
+    };
+    std::future::poll_fn(poll).await;
 }
 
 impl Driver<'_> {
@@ -77,6 +91,21 @@ impl Driver<'_> {
         self.over_since.is_some_and(|since| self.bridge.links.is_empty() || self.now >= since + LINGER)
     }
 
+    /// Passes messages between the guests and the links, until none moves. Returns whether another service may start.
+    fn pass_messages(&mut self, cx: &mut Context<'_>) -> bool {
+        loop {
+            let arrivals = self.guests.exchange(&self.bridge.around, std::mem::take(&mut self.bridge.outputs), cx);
+            let can_start_more = arrivals
+                .iter()
+                .any(|arrival| matches!(arrival, Arrival::Exited(..) | Arrival::Listens(..) | Arrival::Started { .. }));
+            arrivals.into_iter().for_each(|arrival| self.apply(arrival));
+            self.bridge.advance_links(cx);
+            if self.bridge.outputs.is_empty() || can_start_more || self.has_events() {
+                return can_start_more;
+            }
+        }
+    }
+
     /// Moves everything that can move at this moment.
     fn turn(&mut self, cx: &mut Context<'_>) {
         self.bridge.around.scene.shared.mailbox(|mailbox| mailbox.bridge = Some(cx.waker().clone()));
@@ -87,12 +116,7 @@ impl Driver<'_> {
         self.now = now;
         loop {
             self.bridge.follow_faults();
-            let arrivals = self.guests.exchange(&self.bridge.around, std::mem::take(&mut self.bridge.outputs), cx);
-            let can_start_more = arrivals
-                .iter()
-                .any(|arrival| matches!(arrival, Arrival::Exited(..) | Arrival::Listens(..) | Arrival::Started { .. }));
-            arrivals.into_iter().for_each(|arrival| self.apply(arrival));
-            self.bridge.advance_links(cx);
+            let can_start_more = self.pass_messages(cx);
             if self.application.system.is_some() {
                 self.watch_services();
             }

@@ -2,6 +2,7 @@
 
 use super::{Arrival, pipe, relay};
 use crate::outside::authentication::{Authenticator, LEAST_BYTES, UNREAD_BYTES, WAITING_BYTES, weight};
+use crate::outside::woken::Woken;
 use broker_env::{Completer, Completion, Connection};
 use broker_security::Admitted;
 use broker_types::NodeId;
@@ -42,6 +43,9 @@ pub(super) struct Socket {
     is_hung_up: bool,
     /// The link has ended, so the socket closes after its last response.
     is_ending: bool,
+    woken: Woken,
+    /// The bridge has changed the socket since its last move.
+    has_work: bool,
 }
 
 impl Socket {
@@ -53,19 +57,24 @@ impl Socket {
             unwritten: VecDeque::new(),
             is_hung_up: false,
             is_ending: false,
+            woken: Woken::default(),
+            has_work: false,
         }
     }
 
     pub(super) fn send(&mut self, frame: Bytes) {
         self.unwritten.push_back(frame);
+        self.has_work = true;
     }
 
     pub(super) fn taken(&mut self, bytes: usize) {
+        self.has_work |= self.waiting >= WAITING_BYTES;
         self.waiting -= weight(bytes);
     }
 
     pub(super) fn end(&mut self) {
         self.is_ending = true;
+        self.has_work = true;
     }
 
     /// Moves what can move now. Returns false when the socket has closed.
@@ -76,6 +85,9 @@ impl Socket {
         cx: &mut Context<'_>,
         out: &mut Vec<Arrival>,
     ) -> bool {
+        let Some(waker) = self.woken.waker(cx, self.has_work) else { return true };
+        self.has_work = false;
+        let cx = &mut Context::from_waker(&waker);
         loop {
             match std::mem::replace(&mut self.state, State::Closed) {
                 State::Connecting(mut dial) => match dial.connecting.poll_unpin(cx) {

@@ -1,14 +1,13 @@
 //! What the last start shows about an application that stood still.
 
-use super::Backlog;
+use super::{Backlog, Overdue};
 use std::time::Duration;
 
 /// The application was started once more, because its result was incomplete.
 #[derive(Default)]
 pub(crate) struct LastStart {
     pub(crate) at: Duration,
-    /// The application had reached its time limit.
-    pub(crate) is_late: bool,
+    pub(crate) overdue: Option<Overdue>,
     /// The counters of the [`Backlog`] when the former processes had ended.
     pub(crate) copied: u64,
     pub(crate) steps: u64,
@@ -45,7 +44,7 @@ impl LastStart {
             return Some(if missing == Missing::CanCome { Hang::ContinuedPartly } else { Hang::Continued });
         }
 
-        let was_stuck = missing == Missing::CanCome || missing == Missing::Nothing && self.is_late;
+        let was_stuck = missing == Missing::CanCome || missing == Missing::Nothing && self.overdue.is_some();
         was_stuck.then_some(if backlog.steps > self.steps { Hang::Continued } else { Hang::StayedStuck })
     }
 }

@@ -21,6 +21,14 @@ const TO_TAKE_OVER: Duration = Duration::from_secs(130);
 /// At the time limit, an application counts as slow if its last step is not this old.
 const STUCK: Duration = Duration::from_secs(30);
 
+/// Why an application has failed already before its last start. That start only shows whether it can continue.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Overdue {
+    TimeLimit,
+    /// After a fault, the application has left its input unfinished, and has stopped talking to Kafka.
+    Silence,
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Input {
     Observed(Observation),
@@ -37,13 +45,13 @@ pub(crate) enum Output {
     RecordStandstill(Duration),
     /// Heal the active faults, and start no more.
     EndFaults,
-    /// Send SIGTERM to the processes that use Kafka, and keep them down. `is_late`: the time limit has passed.
-    StopClients { is_late: bool },
+    /// Send SIGTERM to the processes that use Kafka, and keep them down.
+    StopClients { overdue: Option<Overdue> },
     /// Start the stopped processes for the last time.
     StartClients,
     /// The result is final, so the user's check can run, or the run can end. Each observation repeats this while it holds.
     Finish,
-    /// End the run at its time limit.
+    /// End the run, because the application has not finished in time.
     TimeOut,
 }
 
@@ -66,14 +74,13 @@ pub(crate) struct Completion {
     rules: Rules,
     quiet: Quiet,
     stage: Stage,
-    /// The time limit caused the last start.
-    is_late: bool,
+    overdue: Option<Overdue>,
     has_run_ended: bool,
 }
 
 impl Completion {
     pub(crate) fn new(rules: Rules) -> Self {
-        Completion { rules, quiet: Quiet::default(), stage: Stage::Working, is_late: false, has_run_ended: false }
+        Completion { rules, quiet: Quiet::default(), stage: Stage::Working, overdue: None, has_run_ended: false }
     }
 
     pub(crate) fn rules(&self) -> &Rules {
@@ -101,7 +108,7 @@ impl Completion {
         let can_intervene = self.rules.has_command && !self.has_run_ended;
         let is_final = if can_intervene { self.advance(now, seen, is_quiet, out) } else { is_quiet };
         if is_final {
-            out.push(if self.is_late { Output::TimeOut } else { Output::Finish });
+            out.push(if self.overdue.is_some() { Output::TimeOut } else { Output::Finish });
         }
     }
 
@@ -111,6 +118,10 @@ impl Completion {
         match self.stage {
             Stage::Working | Stage::Finishing { .. } if seen.check_awaits_start => self.stop_clients(now, out),
 
+            Stage::Working if !is_quiet && self.has_fallen_silent(now, seen) => {
+                self.overdue = Some(Overdue::Silence);
+                self.stop_clients(now, out);
+            }
             Stage::Working if !is_quiet => {}
             Stage::Working if !seen.lacks_copies => return true,
             // There is no fault to end, and no last start.
@@ -143,11 +154,19 @@ impl Completion {
         false
     }
 
+    /// Whether the application has lost its consumer. A consumer that is only slow still fetches, retries or sends
+    /// heartbeats, and gets the whole time limit. So does an application that no fault has hit.
+    fn has_fallen_silent(&self, now: MonoTime, seen: Observation) -> bool {
+        let patience = self.rules.at_least(TO_GIVE_UP) + self.rules.extra_time;
+        let is_suspect = self.rules.is_simulated && seen.has_had_faults && seen.is_unfinished();
+        is_suspect && now >= self.quiet.silent_since() + patience
+    }
+
     fn pass_time_limit(&mut self, now: MonoTime, out: &mut Vec<Output>) {
         let is_stuck = self.quiet.has_begun() && now >= self.quiet.stands_since() + STUCK;
         match self.stage {
             Stage::Working if is_stuck && !self.has_run_ended => {
-                self.is_late = true;
+                self.overdue = Some(Overdue::TimeLimit);
                 self.stop_clients(now, out);
             }
             Stage::Working => out.push(Output::TimeOut),
@@ -168,7 +187,7 @@ impl Completion {
 
     fn stop_clients(&mut self, now: MonoTime, out: &mut Vec<Output>) {
         self.maybe_record_standstill(now, out);
-        out.extend([Output::EndFaults, Output::StopClients { is_late: self.is_late }]);
+        out.extend([Output::EndFaults, Output::StopClients { overdue: self.overdue }]);
         self.stage = Stage::Stopping;
     }
 

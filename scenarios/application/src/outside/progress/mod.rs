@@ -14,7 +14,7 @@ mod tests;
 
 pub(super) use backlog::Backlog;
 pub(super) use last_start::{Hang, LastStart, Missing};
-pub(super) use machine::{Completion, Input, Output};
+pub(super) use machine::{Completion, Input, Output, Overdue};
 
 use std::time::Duration;
 
@@ -31,6 +31,8 @@ pub(super) struct Rules {
     pub(super) is_system: bool,
     /// `--quiet-time`
     pub(super) quiet_time: Option<Duration>,
+    /// By how much the time limit exceeds its default.
+    pub(super) extra_time: Duration,
 }
 
 impl Rules {
@@ -63,6 +65,8 @@ pub(super) enum Work {
 pub(super) struct Observation {
     /// [`Backlog::steps`]
     pub(super) steps: u64,
+    /// The number of requests so far, without those that an unused client sends for metadata.
+    pub(super) requests: u64,
     pub(super) lacks_copies: bool,
     /// The application has fetched the whole input.
     pub(super) is_read: bool,
@@ -83,6 +87,11 @@ pub(super) struct Observation {
 }
 
 impl Observation {
+    /// Whether all processes run, and only wait for work.
+    pub(super) fn is_idle(&self) -> bool {
+        self.work == Work::None && !self.is_starting && !self.is_stopping && !self.is_disturbed
+    }
+
     /// Whether records are in flight: the application has begun, and has not copied or committed all that has arrived.
     pub(super) fn is_unfinished(&self) -> bool {
         let is_done = if self.keeps_own_offsets { self.is_read } else { self.is_committed };

@@ -30,6 +30,7 @@ const AFTERMATH: Duration = Duration::from_secs(35);
 pub(super) struct Quiet {
     previous: Observation,
     last_step: MonoTime,
+    last_request: MonoTime,
     last_pending_work: MonoTime,
     last_work: MonoTime,
     last_without_transaction: MonoTime,
@@ -44,6 +45,11 @@ impl Quiet {
     /// The last time with a fault, or with a step that the application had not made before.
     pub(super) fn stands_since(&self) -> MonoTime {
         self.last_step.max(self.last_fault)
+    }
+
+    /// The last time with a step, a fault, a request or pending work.
+    pub(super) fn silent_since(&self) -> MonoTime {
+        self.stands_since().max(self.last_request).max(self.last_pending_work)
     }
 
     /// Records an observation, and returns whether the application has been quiet for long enough.
@@ -75,6 +81,9 @@ impl Quiet {
         let previous = std::mem::replace(&mut self.previous, seen);
         if seen.steps != previous.steps {
             self.last_step = now;
+        }
+        if seen.requests != previous.requests {
+            self.last_request = now;
         }
         if seen.is_disturbed {
             self.last_fault = now;

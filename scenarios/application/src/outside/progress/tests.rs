@@ -11,12 +11,14 @@ const SIMULATED: Rules = Rules {
     has_check: false,
     is_system: false,
     quiet_time: None,
+    extra_time: Duration::ZERO,
 };
 const REAL_TIME: Rules = Rules { is_simulated: false, ..SIMULATED };
 
 /// The application has read, copied and committed its whole input.
 const DONE: Observation = Observation {
     steps: 1,
+    requests: 0,
     lacks_copies: false,
     is_read: true,
     is_committed: true,
@@ -35,8 +37,8 @@ fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-fn stop_after(standstill: u64, is_late: bool) -> Vec<Output> {
-    vec![RecordStandstill(seconds(standstill)), EndFaults, StopClients { is_late }]
+fn stop_after(standstill: u64, overdue: Option<Overdue>) -> Vec<Output> {
+    vec![RecordStandstill(seconds(standstill)), EndFaults, StopClients { overdue }]
 }
 
 /// A state machine with a clock in whole seconds.
@@ -80,6 +82,11 @@ impl Run {
         self.repeat(1000, Input::Observed(seen))
     }
 
+    /// Like [`Run::wait`], for an application that sends a request each second.
+    fn wait_with_requests(&mut self, seen: Observation) -> Option<(u64, Vec<Output>)> {
+        (1..=1000).find_map(|requests| self.repeat(1, Input::Observed(Observation { requests, ..seen })))
+    }
+
     #[track_caller]
     fn pass(&mut self, count: u64, seen: Observation) {
         assert_eq!(self.repeat(count, Input::Observed(seen)), None);
@@ -89,7 +96,7 @@ impl Run {
 /// The first outputs if a fault lasts until second 20.
 fn after_fault(rules: Rules, seen: Observation) -> Option<(u64, Vec<Output>)> {
     let mut run = Run::new(rules);
-    run.repeat(20, Input::Observed(Observation { is_disturbed: true, ..seen })).or_else(|| run.wait(seen))
+    run.repeat(20, Input::Observed(Observation { is_disturbed: true, ..seen })).or_else(|| run.wait_with_requests(seen))
 }
 
 #[test]
@@ -121,7 +128,7 @@ fn a_member_of_a_group_with_missing_keys_and_commits_is_never_quiet() {
 
 #[test]
 fn a_starting_process_is_stopped_only_if_nothing_is_left_to_do() {
-    let starting = |seen| Run::new(SIMULATED).wait(Observation { is_starting: true, ..seen });
+    let starting = |seen| Run::new(SIMULATED).wait_with_requests(Observation { is_starting: true, ..seen });
     assert_eq!(starting(DONE), Some((1 + 30, vec![Finish])));
     assert_eq!(starting(INCOMPLETE), None);
 }
@@ -146,7 +153,7 @@ fn quiet_time_lengthens_each_wait() {
     let mut run = Run::new(Rules { quiet_time: Some(seconds(100)), ..SIMULATED });
     assert_eq!(run.clone().wait(DONE), Some((100, vec![Finish])));
     assert_eq!(run.wait(INCOMPLETE), Some((100, vec![EndFaults])));
-    assert_eq!(run.wait(INCOMPLETE), Some((200, stop_after(200, false))));
+    assert_eq!(run.wait(INCOMPLETE), Some((200, stop_after(200, None))));
 }
 
 #[test]
@@ -158,7 +165,7 @@ fn a_simulated_check_waits_35_s_for_retries_after_the_last_fault() {
 #[test]
 fn an_incomplete_result_gets_70_s_and_one_more_start() {
     let mut run = Run::finishing(SIMULATED);
-    assert_eq!(run.wait(INCOMPLETE), Some((5 + 70, stop_after(75, false))));
+    assert_eq!(run.wait(INCOMPLETE), Some((5 + 70, stop_after(75, None))));
     assert!(!run.machine.can_start_again());
 
     run.pass(4, Observation { is_stopping: true, ..INCOMPLETE });
@@ -171,14 +178,14 @@ fn an_incomplete_result_gets_70_s_and_one_more_start() {
 #[test]
 fn open_requests_get_330_s() {
     let seen = Observation { work: Work::Pending, ..INCOMPLETE };
-    assert_eq!(Run::finishing(SIMULATED).wait(seen), Some((5 + 330, stop_after(335, false))));
+    assert_eq!(Run::finishing(SIMULATED).wait(seen), Some((5 + 330, stop_after(335, None))));
 }
 
 #[test]
 fn a_late_copy_restarts_the_wait_and_the_last_copy_ends_it() {
     let mut run = Run::finishing(SIMULATED);
     run.pass(54, INCOMPLETE);
-    assert_eq!(run.clone().wait(Observation { steps: 2, ..INCOMPLETE }), Some((60 + 70, stop_after(70, false))));
+    assert_eq!(run.clone().wait(Observation { steps: 2, ..INCOMPLETE }), Some((60 + 70, stop_after(70, None))));
     assert_eq!(run.wait(Observation { steps: 2, ..DONE }), Some((60, vec![Finish])));
 }
 
@@ -192,7 +199,7 @@ fn real_time_waits_5_s_after_faults_and_has_no_last_start() {
 #[test]
 fn a_failed_check_causes_the_last_start() {
     let mut run = Run::new(Rules { has_check: true, ..SIMULATED });
-    assert_eq!(run.wait(Observation { check_awaits_start: true, ..DONE }), Some((1, stop_after(1, false))));
+    assert_eq!(run.wait(Observation { check_awaits_start: true, ..DONE }), Some((1, stop_after(1, None))));
 }
 
 #[test]
@@ -202,10 +209,34 @@ fn at_the_time_limit_a_slow_application_ends_and_a_stuck_one_starts_again() {
     assert_eq!(run.step(Input::PastTimeLimit), [TimeOut]);
 
     run.pass(1, UNCOMMITTED);
-    assert_eq!(run.step(Input::PastTimeLimit), stop_after(30, true));
+    assert_eq!(run.step(Input::PastTimeLimit), stop_after(30, Some(Overdue::TimeLimit)));
     assert_eq!(run.step(Input::PastTimeLimit), []);
     assert_eq!(run.wait(DONE), Some((31, vec![StartClients])));
     assert_eq!(run.wait(DONE), Some((31 + 35, vec![TimeOut])), "catching up now is too late");
+}
+
+#[test]
+fn an_application_that_falls_silent_after_a_fault_has_hung_after_330_s() {
+    let mut run = Run::new(SIMULATED);
+    run.pass(20, Observation { is_disturbed: true, ..UNCOMMITTED });
+    assert_eq!(run.wait(UNCOMMITTED), Some((20 + 330, stop_after(330, Some(Overdue::Silence)))));
+    assert_eq!(run.wait(DONE), Some((351, vec![StartClients])));
+    assert_eq!(run.wait(DONE), Some((351 + 35, vec![TimeOut])), "catching up now is too late");
+}
+
+#[test]
+fn a_slow_application_gets_the_whole_time_limit() {
+    assert_eq!(Run::new(SIMULATED).wait_with_requests(UNCOMMITTED), None);
+    assert_eq!(Run::new(SIMULATED).wait(Observation { has_had_faults: false, ..UNCOMMITTED }), None);
+    assert_eq!(Run::new(SIMULATED).wait(Observation { work: Work::Pending, ..UNCOMMITTED }), None);
+    assert_eq!(Run::new(REAL_TIME).wait(UNCOMMITTED), None);
+}
+
+#[test]
+fn a_longer_quiet_time_or_time_limit_allows_a_longer_silence() {
+    let decision = |rules| Run::new(rules).wait(UNCOMMITTED).map(|(second, _)| second);
+    assert_eq!(decision(Rules { quiet_time: Some(seconds(500)), ..SIMULATED }), Some(500));
+    assert_eq!(decision(Rules { extra_time: seconds(600), ..SIMULATED }), Some(330 + 600));
 }
 
 #[test]
@@ -256,7 +287,7 @@ fn an_application_that_still_has_not_read_a_record_hung() {
 
 #[test]
 fn without_missing_copies_only_the_time_limit_shows_a_hang() {
-    let late = LastStart { is_late: true, ..LastStart::default() };
+    let late = LastStart { overdue: Some(Overdue::TimeLimit), ..LastStart::default() };
     assert_eq!(late.hang(&Backlog::default(), Missing::Nothing, false), Some(Hang::StayedStuck));
     assert_eq!(hang(0, 0, Missing::Nothing), None);
 }
