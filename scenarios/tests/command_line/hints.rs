@@ -58,10 +58,10 @@ fn an_application_that_falls_silent_after_a_fault_hangs_before_the_time_limit() 
     let Some(user) = user("[[step]]\nat = '1s'\nkill-command = { down = '1s' }", script) else { return };
 
     let run = format!("{RUN} {COPIES} --rate 10/s");
-    let hang = ["the command hung: it stood still for 33", "had stopped fetching", "raise --quiet-time"];
+    let hang = ["The command hung: it stood still for 33", "had stopped fetching", "raise --time-limit"];
     let printed = user.sees(&format!("{run} -- sh app.sh 400"), 10, &hang);
     assert!(!printed.contains("time limit"), "{printed}");
-    for slow in ["-- sh app.sh 300", "--quiet-time 420s -- sh app.sh 400"] {
+    for slow in ["-- sh app.sh 300", "--time-limit 700s -- sh app.sh 400"] {
         user.sees(&format!("{run} {slow}"), 0, &["out has 20 of 20 keys of in"]);
     }
 }

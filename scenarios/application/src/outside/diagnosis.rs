@@ -89,7 +89,7 @@ impl Outside {
             lines.extend_from_slice(&standstill.lines);
         }
         if is_behind && activity.last_start.as_ref().is_some_and(|start| start.overdue == Some(Overdue::Silence)) {
-            lines.push("If the application may pause for so long, raise --quiet-time.".to_owned());
+            lines.push("If the application may pause for so long, raise --time-limit.".to_owned());
         }
         lines.extend(self.frequent_wakeups(activity, if is_behind { 1 } else { NOTICEABLE_SECONDS }));
 
