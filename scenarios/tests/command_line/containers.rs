@@ -22,12 +22,12 @@ const REPLACE: &str = "[[step]]\nat = '1s'\nreplace-command = { service = 'app' 
 const CHECK: &str = "cd $KAFKA_TRIAL_HOSTS/app/data; cat starts; test $(sort -u starts | grep -c '^app 1 image') = 2";
 const PROGRAMS: &str = "--compose shop.yaml --check ./check.sh";
 
-fn user() -> Option<User> {
-    let user = crate::guests::user(REPLACE, APP)?;
+fn user() -> User {
+    let user = crate::guests::user(REPLACE, APP);
     user.write("shop.yaml", COMPOSE);
     user.write("check.sh", &format!("#!/bin/sh\n{CHECK}"));
     build(&user, "shell.tar amd64");
-    Some(user)
+    user
 }
 
 fn build(user: &User, words: &str) {
@@ -37,7 +37,7 @@ fn build(user: &User, words: &str) {
 }
 
 /// No test may reach a real engine, or fill the user's cache.
-fn trial(user: &User, words: &str, variables: &[(&str, &str)], code: i32, phrases: &[&str]) -> String {
+fn sees_with(user: &User, words: &str, variables: &[(&str, &str)], code: i32, phrases: &[&str]) -> String {
     let mut command = user.command(words);
     let path = format!("{}:/usr/bin:/bin", user.0.path().display());
     command.env("XDG_CACHE_HOME", user.0.path().join("cache")).env("PATH", path).envs(variables.iter().copied());
@@ -52,30 +52,38 @@ fn run(more: &str) -> String {
 
 /// The two starts differ only in their random bytes.
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_new_container_keeps_only_its_volumes_and_draws_new_random_bytes() {
-    let Some(user) = user() else { return };
+    let user = user();
     let phrases = ["app gets a new container", "These keys of the Compose file are ignored: cap_add of app."];
-    trial(&user, &run("--images shell.tar"), &[], 0, &phrases);
+    sees_with(&user, &run("--images shell.tar"), &[], 0, &phrases);
 
     user.write("app.sh", &format!("{}", APP.replace("exec 3<>", "cat $STATE > /data/starts; exec 3<>")));
-    trial(&user, &run("--images shell.tar"), &[("STATE", "/etc/starts")], 10, &["own-check"]);
+    sees_with(&user, &run("--images shell.tar"), &[("STATE", "/etc/starts")], 10, &["own-check"]);
     user.edit("one.toml", "replace-command", "restart-command");
-    trial(&user, &run("--images shell.tar"), &[("STATE", "/etc/starts")], 0, &["app restarts"]);
+    sees_with(&user, &run("--images shell.tar"), &[("STATE", "/etc/starts")], 0, &["app restarts"]);
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_run_replays_in_another_folder_with_the_same_image_and_names_another_image() {
-    let (Some(user), Some(other)) = (user(), user()) else { return };
-    trial(&user, &run("--images shell.tar --out run"), &[], 0, &[]);
+    let [user, other] = [user(), user()];
+    sees_with(&user, &run("--images shell.tar --out run"), &[], 0, &[]);
     let [folder, image] = ["run", "shell.tar"].map(|name| user.0.path().join(name).display().to_string());
-    trial(&other, &format!("replay {folder}"), &[], 2, &["--compose shop.yaml --images shell.tar --check ./check.sh"]);
-    trial(&other, &format!("replay {folder} {PROGRAMS} --images {image}"), &[], 0, &["The check passed"]);
+    sees_with(
+        &other,
+        &format!("replay {folder}"),
+        &[],
+        2,
+        &["--compose shop.yaml --images shell.tar --check ./check.sh"],
+    );
+    sees_with(&other, &format!("replay {folder} {PROGRAMS} --images {image}"), &[], 0, &["The check passed"]);
 
     let changed = ["containers with another command or other variables: app"];
-    trial(&other, &format!("replay {folder} {PROGRAMS} --images {image}"), &[("STATE", "/data/x")], 13, &changed);
+    sees_with(&other, &format!("replay {folder} {PROGRAMS} --images {image}"), &[("STATE", "/data/x")], 13, &changed);
     other.edit("image.sh", "FROM=image", "FROM=other");
     build(&other, "other.tar");
-    trial(
+    sees_with(
         &other,
         &format!("replay {folder} {PROGRAMS} --images other.tar"),
         &[],
@@ -83,48 +91,57 @@ fn a_run_replays_in_another_folder_with_the_same_image_and_names_another_image()
         &["images that have changed: shell:1"],
     );
 
-    trial(&user, "pack run --out run.bundle", &[], 0, &[]);
+    sees_with(&user, "pack run --out run.bundle", &[], 0, &[]);
     for file in ["shop.yaml", "app.sh", "check.sh"] {
         std::fs::remove_file(user.0.path().join(file)).unwrap();
     }
-    trial(&user, &format!("replay --bundle run.bundle {PROGRAMS} --images shell.tar"), &[], 0, &["The check passed"]);
+    sees_with(
+        &user,
+        &format!("replay --bundle run.bundle {PROGRAMS} --images shell.tar"),
+        &[],
+        0,
+        &["The check passed"],
+    );
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn an_image_comes_from_the_engine_once_and_a_missing_one_is_named() {
-    let Some(user) = user() else { return };
+    let user = user();
     user.write("docker", "#!/bin/sh\necho 'No such image' >&2; exit 1");
     user.write("podman", "#!/bin/sh\nexit 1");
-    trial(&user, &run(""), &[], 14, &["service `app`: image shell:1: docker says: No such image", "--images"]);
+    sees_with(&user, &run(""), &[], 14, &["service `app`: image shell:1: docker says: No such image", "--images"]);
 
     user.write(
         "podman",
         "#!/bin/sh\necho $1 >> calls; [ $1 = save ] && exec cp shell.tar $3; sha256sum < shell.tar | cut -c-64",
     );
-    (0..2).for_each(|_| drop(trial(&user, &run(""), &[], 0, &[])));
+    (0..2).for_each(|_| drop(sees_with(&user, &run(""), &[], 0, &[])));
     assert_eq!(user.read("calls"), "image\nsave\nimage\n");
 
     build(&user, "arm.tar arm64");
-    trial(&user, &run("--images arm.tar"), &[], 14, &["service `app`: image shell:1: it is for linux/arm64"]);
+    sees_with(&user, &run("--images arm.tar"), &[], 14, &["service `app`: image shell:1: it is for linux/arm64"]);
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_service_waits_for_a_health_check_and_one_that_never_passes_is_named() {
-    let Some(user) = user() else { return };
+    let user = user();
     let db = "    depends_on: { db: { condition: service_healthy } }\n  db:\n    image: shell:1\n    init: true\n    \
               command: sh -c 'sleep 3; echo > /data/ready; sleep 999'\n    healthcheck: { test: cat /data/ready }\n";
     user.write("shop.yaml", &[COMPOSE, db].concat());
-    let text = trial(&user, &run("--images shell.tar"), &[], 0, &[]);
+    let text = sees_with(&user, &run("--images shell.tar"), &[], 0, &[]);
     assert!(text.find("db passes its health check").unwrap() < text.find("app starts").unwrap(), "{text}");
 
     user.edit("shop.yaml", "cat /data/ready", "cat /data/never");
     let phrases = ["did not pass its health check within 120s", "/data/never: No such file"];
-    trial(&user, &run("--images shell.tar"), &[], 11, &phrases);
+    sees_with(&user, &run("--images shell.tar"), &[], 11, &phrases);
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn services_of_a_system_file_can_have_an_image_a_list_of_arguments_and_the_same_port() {
-    let Some(user) = crate::systems::user("") else { return };
+    let user = crate::systems::user("");
     build(&user, "shell.tar");
     user.edit("shop.toml", "[service.db]", "[service.other]\ncommand = ['./store']\nport = 7000\n[service.db]");
     user.edit(
@@ -134,5 +151,5 @@ fn services_of_a_system_file_can_have_an_image_a_list_of_arguments_and_the_same_
     );
     user.edit("shop.toml", "setup = \"bash app.sh 0\"", "setup = 'set 0; ROWS'");
     user.edit("shop.toml", "ROWS", &user.read("app.sh"));
-    trial(&user, "run one.toml --seed 1 --system shop.toml --images shell.tar", &[], 0, &["rows 0123"]);
+    sees_with(&user, "run one.toml --seed 1 --system shop.toml --images shell.tar", &[], 0, &["rows 0123"]);
 }

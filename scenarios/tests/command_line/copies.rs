@@ -9,17 +9,18 @@ const MARCH_MS: i64 = 1_772_323_200_000;
 const APRIL_MS: i64 = 1_775_001_600_000;
 
 /// `app.sh` writes the records of its arguments, and waits until the broker has applied retention.
-fn user(input: &str) -> Option<User> {
-    let user = crate::guests::user("", r#"./write "$@" && sleep 40"#)?;
+fn user(input: &str) -> User {
+    let user = crate::guests::user("", r#"./write "$@" && sleep 40"#);
     user.write("input", input);
     assert!(Command::new("cc").args(["-o", "write", "write.c"]).current_dir(&user.0).status().unwrap().success());
-    Some(user)
+    user
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn copies_may_keep_the_times_of_an_old_sample_but_not_turn_them_into_seconds() {
     let line = |key: &str, millis: i64| format!(r#"{{"key":"{key}","value":"1","timestamp":{millis}}}"#) + "\n";
-    let Some(user) = user(&(line("a", MARCH_MS) + &line("b", APRIL_MS))) else { return };
+    let user = user(&(line("a", MARCH_MS) + &line("b", APRIL_MS)));
     let run = |flags: &str, first: i64| {
         format!("{RUN} --input-format json --expect at-least-once {flags} -- sh app.sh a 1 {first} b 1 {APRIL_MS}")
     };
@@ -33,8 +34,9 @@ fn copies_may_keep_the_times_of_an_old_sample_but_not_turn_them_into_seconds() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn computed_values_are_only_counted_on_request_and_a_missing_copy_still_fails() {
-    let Some(user) = user("lamp\t30\nlamp\t10\nlamp\t50\n") else { return };
+    let user = user("lamp\t30\nlamp\t10\nlamp\t50\n");
     let run = |flags: &str, values: &[u8]| {
         let records: Vec<_> = values.iter().map(|value| format!("lamp {value} -1")).collect();
         format!("{RUN} --expect at-least-once {flags} -- ./write {}", records.join(" "))
@@ -46,6 +48,7 @@ fn computed_values_are_only_counted_on_request_and_a_missing_copy_still_fails() 
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn empty_headers_are_written_if_they_fit_into_a_record_and_refused_with_their_line_otherwise() {
     let line = |count: usize| {
         format!(
@@ -54,7 +57,7 @@ fn empty_headers_are_written_if_they_fit_into_a_record_and_refused_with_their_li
             vec![r#""",null"#; count].join(",")
         )
     };
-    let Some(user) = user(&line(9999)) else { return };
+    let user = user(&line(9999));
     let run = format!("{RUN} --input-format json --expect at-least-once -- ./write a 1 -1");
     user.sees(&run, 0, &["out has 1 of 1 key"]);
 

@@ -44,8 +44,9 @@ fn a_pass_and_an_inconclusive_campaign_end_with_their_verdicts() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_hunt_ends_with_the_fault_that_its_failure_needs() {
-    let Some(user) = user("", "") else { return };
+    let user = user("", "");
     let (lines, all) =
         ending(&user, &format!("hunt one.toml --simulated --runs 2 --tries 2 {COPIES} -- ./copy careless"), 10);
     assert_eq!(labels(&lines), ["FAIL", "Faults", "Run again", "Test a fix", "Its files", "Look closer"], "{all}");

@@ -36,11 +36,9 @@ fn a_check_ends_with_a_killed_trial() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 #[allow(clippy::disallowed_methods, reason = "it waits for a real process")]
 fn maven_and_its_folder_end_with_a_killed_trial() {
-    if sim_guest::probe().is_err() {
-        return;
-    }
     let user = User::new();
     kill_while_a_child_runs(&user, |script| fetch(&user, script));
     while user.0.path().join("kafka-trial/kafka").read_dir().unwrap().next().is_some() {
@@ -49,10 +47,8 @@ fn maven_and_its_folder_end_with_a_killed_trial() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_failed_download_names_its_cause_and_whether_it_may_pass() {
-    if sim_guest::probe().is_err() {
-        return;
-    }
     let user = User::new();
     let full = format!("Could not transfer {}: No space left on device", "artifact ".repeat(99));
     for (line, code, phrase) in [

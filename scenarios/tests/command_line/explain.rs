@@ -8,7 +8,7 @@ use crate::user::{LOSES, PASSES};
 use std::path::Path;
 
 /// Returns what `trial` prints to stdout and stderr, and its exit code.
-fn trial(folder: &Path, words: &[&str]) -> (String, String, Option<i32>) {
+fn outcome(folder: &Path, words: &[&str]) -> (String, String, Option<i32>) {
     let output =
         crate::user::trial(folder, "--progress none").env_remove("CARGO_MANIFEST_DIR").args(words).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -18,18 +18,18 @@ fn trial(folder: &Path, words: &[&str]) -> (String, String, Option<i32>) {
 #[test]
 fn the_life_of_a_lost_record_comes_from_the_files_of_its_run() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (_, _, code) = trial(folder.path(), &["run", LOSES, "--seed", "1", "--out", "run"]);
+    let (_, _, code) = outcome(folder.path(), &["run", LOSES, "--seed", "1", "--out", "run"]);
     assert_eq!(code, Some(10));
-    let (life, _, code) = trial(folder.path(), &["explain", "run"]);
+    let (life, _, code) = outcome(folder.path(), &["explain", "run"]);
     assert_eq!(code, Some(0));
     assert!(life.starts_with("orders-0@"), "{life}");
     assert!(life.contains("acknowledged (acks=1); only broker-"), "{life}");
     assert!(life.contains("writes another record at offset"), "{life}");
 
-    let (again, _, code) = trial(folder.path(), &["replay", "run"]);
+    let (again, _, code) = outcome(folder.path(), &["replay", "run"]);
     assert_eq!((code, again.starts_with("FAIL  acks-one")), (Some(10), true), "{again}");
 
-    let (_, error, code) = trial(folder.path(), &["explain", "run", "orders-9@1"]);
+    let (_, error, code) = outcome(folder.path(), &["explain", "run", "orders-9@1"]);
     assert_eq!((code, error.contains("not a record of this run")), (Some(4), true), "{error}");
 
     // Another build has another fingerprint.
@@ -37,15 +37,15 @@ fn the_life_of_a_lost_record_comes_from_the_files_of_its_run() {
     let text = std::fs::read_to_string(&json).expect("a file");
     let changed = text.replacen("\"fingerprint\": \"", "\"fingerprint\": \"f", 1);
     std::fs::write(&json, changed).expect("the file is writable");
-    assert_eq!(trial(folder.path(), &["explain", "run"]).0, life);
-    let (_, error, code) = trial(folder.path(), &["export", "run", "--to", "pcap"]);
+    assert_eq!(outcome(folder.path(), &["explain", "run"]).0, life);
+    let (_, error, code) = outcome(folder.path(), &["export", "run", "--to", "pcap"]);
     assert_eq!((code, error.contains("check out the same commit")), (Some(13), true), "{error}");
 
-    let (_, error, code) = trial(folder.path(), &["replay", "run"]);
+    let (_, error, code) = outcome(folder.path(), &["replay", "run"]);
     assert_eq!((code, error.contains("not the recorded run")), (Some(13), true), "{error}");
 
     std::fs::write(&json, &text[..text.len() / 2]).expect("the file is writable");
-    let (_, error, code) = trial(folder.path(), &["explain", "run"]);
+    let (_, error, code) = outcome(folder.path(), &["explain", "run"]);
     assert_eq!((code, error.contains("run.json")), (Some(14), true), "{error}");
 }
 
@@ -54,7 +54,7 @@ fn the_life_of_a_lost_record_comes_from_the_files_of_its_run() {
 fn the_log_of_all_nodes_shows_each_batch_in_order_of_time() {
     let folder = tempfile::tempdir().expect("a folder");
     let (_, error, code) =
-        trial(folder.path(), &["run", "leader-crash", "--seed", "42", "--log", "debug", "--out", "look"]);
+        outcome(folder.path(), &["run", "leader-crash", "--seed", "42", "--log", "debug", "--out", "look"]);
     assert_eq!(code, Some(0), "{error}");
     let log = std::fs::read_to_string(folder.path().join("look/all.log")).expect("a log");
     let lines: Vec<&str> = log.lines().filter(|line| line.contains("partition=orders-0")).collect();
@@ -69,10 +69,10 @@ fn the_log_of_all_nodes_shows_each_batch_in_order_of_time() {
 #[test]
 fn a_check_is_explained_with_an_example() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (text, _, code) = trial(folder.path(), &["explain", "lost-write"]);
+    let (text, _, code) = outcome(folder.path(), &["explain", "lost-write"]);
     assert_eq!(code, Some(0));
     assert!(text.contains("An example: ") && text.contains("cargo museum run R01"), "{text}");
-    let (_, error, code) = trial(folder.path(), &["explain", "lost-wri"]);
+    let (_, error, code) = outcome(folder.path(), &["explain", "lost-wri"]);
     assert_eq!((code, error.contains("did you mean lost-write")), (Some(4), true), "{error}");
 }
 
@@ -100,9 +100,9 @@ duration = "3s"
 marks = ["leader-elected"]
 "#;
     std::fs::write(folder.path().join("mine.toml"), scenario).expect("the folder is writable");
-    let (_, _, code) = trial(folder.path(), &["run", "mine.toml", "--seed", "1", "--out", "run"]);
+    let (_, _, code) = outcome(folder.path(), &["run", "mine.toml", "--seed", "1", "--out", "run"]);
     assert_eq!(code, Some(11));
-    let (text, _, code) = trial(folder.path(), &["explain", "run"]);
+    let (text, _, code) = outcome(folder.path(), &["explain", "run"]);
     assert_eq!(code, Some(0));
     let written = std::fs::read_to_string(folder.path().join("run/scenario.toml")).expect("a file");
     let steps: Vec<usize> =
@@ -118,7 +118,7 @@ marks = ["leader-elected"]
         );
     }
     assert!(text.contains("To reach it, stop or isolate the leader"), "{text}");
-    let (text, _, code) = trial(folder.path(), &["explain", "isr-shrunk"]);
+    let (text, _, code) = outcome(folder.path(), &["explain", "isr-shrunk"]);
     assert_eq!((code, text.contains("leader-crash")), (Some(0), true), "{text}");
 }
 
@@ -126,18 +126,18 @@ marks = ["leader-elected"]
 fn recorded_runs_can_be_rendered_compared_and_exported() {
     let folder = tempfile::tempdir().expect("a folder");
     for (seed, out) in [("1", "first"), ("2", "second")] {
-        assert_eq!(trial(folder.path(), &["run", PASSES, "--seed", seed, "--out", out]).2, Some(0));
+        assert_eq!(outcome(folder.path(), &["run", PASSES, "--seed", seed, "--out", out]).2, Some(0));
     }
     let page = folder.path().join("first/report.html");
     let before = std::fs::read(&page).expect("a page");
     std::fs::remove_file(&page).expect("the folder is writable");
-    assert_eq!(trial(folder.path(), &["report", "first"]).2, Some(0));
+    assert_eq!(outcome(folder.path(), &["report", "first"]).2, Some(0));
     assert!(std::fs::read(&page).expect("it was written again") == before, "the same run has the same page");
 
-    let (text, _, code) = trial(folder.path(), &["diff", "first", "second"]);
+    let (text, _, code) = outcome(folder.path(), &["diff", "first", "second"]);
     assert_eq!(code, Some(0));
     assert!(text.contains("Scenario\n  the same\n") && text.contains('≠'), "{text}");
-    let (text, _, _) = trial(folder.path(), &["diff", "first", "first"]);
+    let (text, _, _) = outcome(folder.path(), &["diff", "first", "first"]);
     assert!(!text.contains('≠') && text.lines().skip(2).all(|line| !line.starts_with(['-', '+'])), "{text}");
 
     for (format, file, begin) in [
@@ -145,11 +145,11 @@ fn recorded_runs_can_be_rendered_compared_and_exported() {
         ("shiviz", "run.shiviz.log", b"(?<host>"),
         ("pcap", "run.pcap", &[0x4d, 0x3c, 0xb2, 0xa1]),
     ] {
-        let (_, errors, code) = trial(folder.path(), &["export", "first", "--to", format]);
+        let (_, errors, code) = outcome(folder.path(), &["export", "first", "--to", format]);
         assert_eq!(code, Some(0), "{errors}");
         let bytes = std::fs::read(folder.path().join("first").join(file)).expect("the file exists");
         assert!(bytes.starts_with(begin) && bytes.len() > 1000, "{format}");
     }
-    let (_, error, code) = trial(folder.path(), &["export", "first", "--to", "pcap", "--from", "1s"]);
+    let (_, error, code) = outcome(folder.path(), &["export", "first", "--to", "pcap", "--from", "1s"]);
     assert_eq!((code, error.contains("only the format shiviz")), (Some(2), true), "{error}");
 }

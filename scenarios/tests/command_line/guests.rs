@@ -1,4 +1,4 @@
-//! Commands inside the simulated world. On a machine without guests, these tests only check the pointer to `serve`.
+//! Commands inside the simulated world.
 
 use crate::user::User;
 use serde_json::{Value, json};
@@ -7,17 +7,14 @@ use std::process::Command;
 pub const COPIES: &str = "--topic in --topic out --copies in:out --expect at-least-once --records 20";
 
 /// A folder with the scenario `one.toml`, which has one broker and these steps, and with `app.sh`.
-pub fn user(steps: &str, script: &str) -> Option<User> {
+pub fn user(steps: &str, script: &str) -> User {
     let user = User::new();
     let scenario = format!("name = 'one'\ncluster = {{ brokers = 1, controllers = 1 }}\n{steps}");
     std::fs::write(user.0.path().join("one.toml"), scenario).unwrap();
     std::fs::write(user.0.path().join("app.sh"), script).unwrap();
-    if sim_guest::probe().is_err() {
-        user.sees("run one.toml -- sh app.sh", 2, &["`trial serve`"]);
-        return None;
-    }
+    assert_eq!(sim_guest::probe(), Ok(()));
     assert!(Command::new("cc").args(["-o", "copy", "copy.c"]).current_dir(&user.0).status().unwrap().success());
-    Some(user)
+    user
 }
 
 fn stored(user: &User, folder: &str) -> Value {
@@ -25,8 +22,9 @@ fn stored(user: &User, folder: &str) -> Value {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_hunt_finds_a_lost_write_and_its_line_repeats_the_run() {
-    let Some(user) = user("", "") else { return };
+    let user = user("", "");
     let hunt = user.json(&format!("hunt one.toml --simulated --runs 2 --tries 2 {COPIES} -- ./copy careless"));
     let failure = &hunt["failures"][0];
     let (line, folder) = (failure["witness"]["reproduce"].as_str().unwrap(), failure["folder"].as_str().unwrap());
@@ -48,10 +46,11 @@ fn a_hunt_finds_a_lost_write_and_its_line_repeats_the_run() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_campaign_keeps_and_shrinks_a_failure_of_the_command() {
     let steps = "[[step]]\nat = '0s'\nrefuse-requests = { api = 'Produce', error = 'INVALID_RECORD' }\n\
                  [[step]]\nat = '0s'\npause-client = { group = 'g', for = '1s' }";
-    let Some(user) = user(steps, "") else { return };
+    let user = user(steps, "");
     let campaign = user.json(&format!("explore one.toml --seeds 2 --no-shrink {COPIES} -- ./copy careless"));
     let failure = &campaign["failures"][0];
     assert_eq!((&failure["check"], &failure["count"]), (&json!("copies-complete"), &json!(2)), "{campaign:#}");
@@ -64,8 +63,9 @@ fn a_campaign_keeps_and_shrinks_a_failure_of_the_command() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn replay_runs_only_a_typed_command_and_names_what_has_changed() {
-    let Some(user) = user("", "echo one; exec ./copy") else { return };
+    let user = user("", "echo one; exec ./copy");
     let run = format!("run one.toml --seed 1 --out first {COPIES} -- sh app.sh it's");
     assert!(user.command(&run).env("SECRET", "hunter2").output().unwrap().status.success());
     assert!(!user.read("first/run.json").contains("hunter2"));
@@ -79,13 +79,14 @@ fn replay_runs_only_a_typed_command_and_names_what_has_changed() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_fault_hits_one_instance_and_its_folder_survives() {
     let steps = "[[step]]\nat = '5s'\nkill-command = { instance = 2, down = '1s' }\n\
                  [[step]]\nat = '5s'\npower-off-command = { instance = 3, down = '1s' }\n\
                  [[step]]\nat = '0s'\nisolate-command = { instance = 1, for = '2s' }";
     let script = "cd $KAFKA_TRIAL_DIR; test -e mark && echo $KAFKA_TRIAL_INSTANCE again; : > mark; sync mark .\n\
                   cd - >/dev/null; ./copy >/dev/null; sleep 10";
-    let Some(user) = user(steps, script) else { return };
+    let user = user(steps, script);
     user.sees("run one.toml --instances 2 -- sh app.sh", 14, &["the command has no instance 3"]);
     user.sees("serve one.toml --port 0", 14, &["`isolate-command` needs a command in the simulation"]);
     let phrases = ["instance-1 is cut off", "instance-2 is killed", "instance-3 loses power"];
@@ -96,17 +97,19 @@ fn a_fault_hits_one_instance_and_its_folder_survives() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn nobody_waits_for_the_write_of_an_instance_that_has_lost_power() {
     let steps = "[[step]]\non = { event = 'request', api = 'Produce' }\npower-off-command = { down = '30s' }";
     // `copy` keeps the producer id of its input, so a second process would send a retry.
-    let Some(user) = user(steps, "if mkdir $KAFKA_TRIAL_DIR/first; then sync; exec ./copy; fi") else { return };
+    let user = user(steps, "if mkdir $KAFKA_TRIAL_DIR/first; then sync; exec ./copy; fi");
     let printed = user.sees(&format!("run one.toml --seed 1 {COPIES} -- sh app.sh"), 10, &["loses power"]);
     assert!(!printed.contains("took no writes"), "{printed}");
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn what_the_simulation_refuses_is_named_and_is_not_called_a_loss() {
-    let Some(user) = user("", "KAFKA_BOOTSTRAP_SERVERS=:5432 exec ./copy") else { return };
+    let user = user("", "KAFKA_BOOTSTRAP_SERVERS=:5432 exec ./copy");
     for (command, code, phrase) in [
         ("./missing", 11, "cannot start \"./missing\""),
         ("sh app.sh", 10, "it tried to reach 127.0.0.1:5432, which is outside the simulation"),
@@ -120,10 +123,11 @@ fn what_the_simulation_refuses_is_named_and_is_not_called_a_loss() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_harmless_notice_does_not_hide_a_loss() {
     let steps = "[[step]]\nat = '0s'\nrefuse-requests = { api = 'Produce', error = 'INVALID_RECORD' }";
     let script = "KAFKA_BOOTSTRAP_SERVERS=:5432 ./copy & sleep 1; exec ./copy careless";
-    let Some(user) = user(steps, script) else { return };
+    let user = user(steps, script);
     user.sees(&format!("run one.toml --seed 1 {COPIES} -- sh app.sh"), 10, &["copies-complete", "127.0.0.1:5432"]);
 }
 
@@ -136,12 +140,15 @@ fn options_that_do_not_apply_are_refused_by_name() {
     if sim_guest::probe().is_ok() {
         user.sees("run idle --until 1s -- true", 2, &["--until does not apply"]);
         user.sees("explore --swarm -- true", 2, &["the swarm takes no command"]);
+    } else {
+        user.sees("run idle -- true", 2, &["`trial serve`"]);
     }
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn the_first_run_in_a_folder_has_the_inodes_of_the_next() {
-    let Some(user) = user("", "touch /dev/shm/a; stat -c '%d %i' /dev/shm/a target target/trial") else { return };
+    let user = user("", "touch /dev/shm/a; stat -c '%d %i' /dev/shm/a target target/trial");
     user.sees("run one.toml --seed 1 --out before -- sh app.sh", 11, &[]);
     user.sees("run one.toml --seed 1 -- sh app.sh", 11, &[]);
     user.sees("run one.toml --seed 1 --out after -- sh app.sh", 11, &[]);
@@ -151,25 +158,27 @@ fn the_first_run_in_a_folder_has_the_inodes_of_the_next() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_full_disk_fails_the_command_only_if_the_scenario_asks_for_it() {
     let run = "run one.toml --seed 1 -- sh app.sh";
     for script in ["truncate -s 2G large", "echo a | dd of=large bs=1M seek=2048 conv=notrunc"] {
-        let Some(user) = user("", script) else { return };
+        let user = user("", script);
         user.sees(run, 11, &["--max-size"]);
     }
 
     let fault = "[[step]]\nat = '0s'\nfull-disk = { node = 'service(app)', for = '1m' }";
     for steps in ["disk.capacity = '64MiB'", fault] {
-        let Some(user) = user(steps, "sleep 5; truncate -s 100M large") else { return };
+        let user = user(steps, "sleep 5; truncate -s 100M large");
         std::fs::write(user.0.path().join("app.toml"), "service.app = { command = 'sh app.sh', once = true }").unwrap();
         user.sees("run one.toml --seed 1 --system app.toml", 10, &["No space left"]);
     }
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_write_behind_a_hole_gets_the_space_of_removed_files() {
     let script = "for n in 1 2 3; do echo a | dd of=a bs=1M seek=600 conv=notrunc status=none && rm a && echo $n; done";
-    let Some(user) = user("", script) else { return };
+    let user = user("", script);
     user.sees("run one.toml --seed 1 --out out -- sh app.sh", 11, &[]);
     assert_eq!(user.read("out/command.log"), "1\n2\n3\n");
 }

@@ -8,8 +8,9 @@ fn hunt(flags: &str) -> String {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn merged_shards_have_the_results_of_one_hunt_and_a_line_that_repeats_its_failure() {
-    let Some(user) = user("", "exec ./copy careless") else { return };
+    let user = user("", "exec ./copy careless");
     let whole = user.json(&hunt("--runs 2 --out whole"));
     for shard in [0, 1] {
         user.json(&hunt(&format!("--seeds 2 --shard {shard}/2 --out shards/{shard}")));
@@ -29,8 +30,9 @@ fn merged_shards_have_the_results_of_one_hunt_and_a_line_that_repeats_its_failur
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_shard_is_run_again_and_its_failure_without_faults_reaches_the_merge() {
-    let Some(user) = user("", "exec ./copy") else { return };
+    let user = user("", "exec ./copy");
     let shard = |index| hunt(&format!("--runs 1 --shard {index}/2 --out shards"));
     user.sees(&shard(0), 11, &["Faults had an effect in 0 runs."]);
     user.json(&shard(1));
@@ -45,8 +47,9 @@ fn a_shard_is_run_again_and_its_failure_without_faults_reaches_the_merge() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_hunt_whose_time_ends_before_any_fault_does_not_pass() {
-    let Some(user) = user("", "exec ./copy") else { return };
+    let user = user("", "exec ./copy");
     user.sees(&hunt("--time 1ms"), 11, &["Faults had an effect in 0 runs."]);
     user.sees(&hunt("--runs 1 --shard 2/3"), 4, &["this shard has no runs"]);
 }

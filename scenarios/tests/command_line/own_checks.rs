@@ -6,8 +6,9 @@ const FEED: &str = "--topic in --topic out --feed in --records 20";
 const REFUSAL: &str = "[[step]]\nat = '0s'\nrefuse-requests = { api = 'Produce', error = 'INVALID_RECORD' }";
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn the_check_gets_the_files_and_the_input_and_heads_the_report() {
-    let Some(user) = user(REFUSAL, "./copy $1 > $KAFKA_TRIAL_DIR/log") else { return };
+    let user = user(REFUSAL, "./copy $1 > $KAFKA_TRIAL_DIR/log");
     user.write(
         "check",
         "wc -l < $KAFKA_TRIAL_INPUT; tail -n 1 $KAFKA_TRIAL_DIR/log; grep -q 'error 0' $KAFKA_TRIAL_DIR/log",
@@ -29,8 +30,9 @@ fn the_check_gets_the_files_and_the_input_and_heads_the_report() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_check_is_tried_again_but_an_early_pass_does_not_count() {
-    let Some(user) = user("", "./copy; cd $KAFKA_TRIAL_DIR; sleep 6; touch late; sleep 999") else { return };
+    let user = user("", "./copy; cd $KAFKA_TRIAL_DIR; sleep 6; touch late; sleep 999");
     user.write("late", "test -f $KAFKA_TRIAL_DIR/late");
     user.write("early", "! ./late");
     let line = format!("run one.toml --seed 1 {FEED}");
@@ -41,8 +43,9 @@ fn a_check_is_tried_again_but_an_early_pass_does_not_count() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_result_is_compared_with_that_without_faults() {
-    let Some(user) = user(REFUSAL, "") else { return };
+    let user = user(REFUSAL, "");
     let line = format!("run one.toml --seed 1 {FEED} --expect same-result --");
     user.sees(&format!("{line} ./copy"), 0, &["The result has 20 keys"]);
     user.sees(
@@ -53,10 +56,11 @@ fn a_result_is_compared_with_that_without_faults() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_false_assertion_survives_a_power_loss_and_a_campaign_lists_what_never_held() {
     let script = r#"say() { echo '{"antithesis_assert":{"id":"'$1'","assert_type":"'$2'","hit":true,"must_hit":true,"condition":'$3'}}'; }
         (say rare sometimes false; say usual sometimes true; say sound always $1) >> $ANTITHESIS_SDK_LOCAL_OUTPUT; ./copy"#;
-    let Some(user) = user("", script) else { return };
+    let user = user("", script);
     let printed =
         user.sees(&format!("explore one.toml --seeds 2 {FEED} -- sh app.sh true"), 0, &["held in no run: rare"]);
     assert!(!printed.contains("run: usual"), "{printed}");
@@ -72,8 +76,9 @@ fn a_false_assertion_survives_a_power_loss_and_a_campaign_lists_what_never_held(
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn flags_that_contradict_each_other_are_refused() {
-    let Some(user) = user("", "") else { return };
+    let user = user("", "");
     for (line, why) in [
         ("run one.toml --check true", "--check needs a command"),
         ("run one.toml --check= -- true", "expected a command"),

@@ -39,9 +39,10 @@ fn checkout(from: &User, names: &[&str]) -> User {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_run_repeats_in_another_checkout_and_what_really_differs_is_named() {
     let script = "pwd; ls; date -r app.sh; echo $HOME $LANG $NEW $MODE; cat data; exec ./copy";
-    let Some(ci) = user("", script) else { return };
+    let ci = user("", script);
     ci.write("data", "one");
     record(&ci, &[("HOME", "/ci"), ("LANG", "C"), ("TZ", "UTC"), ("JOB", "hunter2"), ("MODE", "fast")]);
     assert!(!ci.read("run/machine.json").contains("hunter2"));
@@ -58,8 +59,9 @@ fn a_run_repeats_in_another_checkout_and_what_really_differs_is_named() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn the_folder_of_a_run_cannot_choose_a_program() {
-    let Some(user) = user("", "exec ./copy") else { return };
+    let user = user("", "exec ./copy");
     record(&user, &[]);
     fs::create_dir(user.0.path().join("bin")).unwrap();
     user.write("bin/sh", "#!/bin/sh\necho chosen");
@@ -77,8 +79,9 @@ fn the_folder_of_a_run_cannot_choose_a_program() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_bundle_has_a_secret_only_when_it_is_named_and_uses_no_real_file() {
-    let Some(ci) = user("", "cksum .env; echo $MODE | cksum; exec ./copy") else { return };
+    let ci = user("", "cksum .env; echo $MODE | cksum; exec ./copy");
     ci.write(".env", "A=hunter2");
     record(&ci, &[("MODE", "hunter3")]);
     let archive = ci.0.path().join("run.tar");
@@ -104,8 +107,9 @@ fn a_bundle_has_a_secret_only_when_it_is_named_and_uses_no_real_file() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_system_repeats_with_its_setup_in_another_checkout_and_from_a_bundle() {
-    let Some(ci) = crate::systems::user("") else { return };
+    let ci = crate::systems::user("");
     ci.sees("run one.toml --seed 1 --out run --system shop.toml", 0, &[]);
     crate::schemas::assert_matches("pack", &ci.json("pack run --out run.tar --with-file shop.toml"));
     let [full, empty] = [&["run", "shop.toml", "app.sh", "store"][..], &["run.tar"]].map(|names| checkout(&ci, names));
@@ -117,10 +121,11 @@ fn a_system_repeats_with_its_setup_in_another_checkout_and_from_a_bundle() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn looks_show_a_host_at_their_time_and_keep_the_verdict() {
     let script = "trap 'echo stacks' USR1; d=$KAFKA_TRIAL_DIR; ln -s /etc $d/link; mkdir $d/a; echo early > $d/a/state\n\
                   mv $d/a $d/b; sleep 2; echo late | tee $d/b/state; sleep 2 & wait; exec ./copy";
-    let Some(user) = user("", script) else { return };
+    let user = user("", script);
     user.write("show", "cat $KAFKA_TRIAL_DIR/b/state; exit 3");
     record(&user, &[]);
 

@@ -4,7 +4,7 @@ use crate::user::{LOSES, PASSES};
 use serde_json::Value;
 
 /// Returns the output of `trial` and its exit code.
-fn trial(words: &[&str]) -> (Value, i32) {
+fn json_and_code(words: &[&str]) -> (Value, i32) {
     let out = tempfile::tempdir().expect("a folder");
     let output = crate::user::trial(&out, "--quiet --format json").args(words).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
@@ -28,10 +28,10 @@ pub fn assert_matches(name: &str, value: &Value) {
 
 #[test]
 fn a_run_matches_its_schema() {
-    let (green, code) = trial(&["run", "leader-crash", "--seed", "42"]);
+    let (green, code) = json_and_code(&["run", "leader-crash", "--seed", "42"]);
     assert_matches("run", &green);
     assert_eq!((code, &green["verdict"]), (0, &Value::from("pass")));
-    let (red, code) = trial(&["run", "acks-1-power-loss", "--seed", "7"]);
+    let (red, code) = json_and_code(&["run", "acks-1-power-loss", "--seed", "7"]);
     assert_matches("run", &red);
     assert_eq!((code, &red["verdict"]), (10, &Value::from("violation")));
     assert_ne!(red["violations"][0]["evidence"].as_array().map(Vec::len), Some(0), "a violation has its evidence");
@@ -61,7 +61,7 @@ fn judged_histories_match_their_schema() {
         (vec![&gone, &good], 14),
     ] {
         let words: Vec<&str> = ["check"].into_iter().chain(histories.iter().map(|path| path.as_str())).collect();
-        let (judged, code) = trial(&words);
+        let (judged, code) = json_and_code(&words);
         assert_matches("check", &judged);
         assert_eq!((code, judged.as_array().map(Vec::len)), (wanted, Some(histories.len())), "{judged:#}");
         for (one, path) in judged.as_array().expect("a list").iter().zip(histories) {
@@ -75,7 +75,7 @@ fn judged_histories_match_their_schema() {
             assert_eq!(one["error"].is_string(), wanted == "invalid", "{one:#}");
         }
     }
-    let (judged, _) = trial(&["check", &cut]);
+    let (judged, _) = json_and_code(&["check", &cut]);
     assert!(judged[0]["error"].as_str().is_some_and(|error| error.starts_with("line 3, column 1: ")), "{judged:#}");
 }
 
@@ -83,8 +83,8 @@ fn judged_histories_match_their_schema() {
 fn the_history_of_a_run_is_judged_like_the_run() {
     let out = tempfile::tempdir().expect("a folder");
     let folder = out.path().join("run").to_str().expect("a name in Unicode").to_owned();
-    let (run, _) = trial(&["run", "acks-1-power-loss", "--seed", "7", "--out", &folder]);
-    let (judged, code) = trial(&["check", &folder]);
+    let (run, _) = json_and_code(&["run", "acks-1-power-loss", "--seed", "7", "--out", &folder]);
+    let (judged, code) = json_and_code(&["check", &folder]);
     assert_matches("check", &judged);
     assert_eq!((code, &judged[0]["verdict"], &judged[0]["model"]), (10, &"violation".into(), &"kafka".into()));
     for check in judged[0]["checks"].as_array().expect("a list") {
@@ -98,7 +98,7 @@ fn the_history_of_a_run_is_judged_like_the_run() {
 
 #[test]
 fn a_schema_rejects_missing_and_unknown_keys() {
-    let (run, _) = trial(&["run", PASSES, "--seed", "1"]);
+    let (run, _) = json_and_code(&["run", PASSES, "--seed", "1"]);
     let schema = schema("run");
     assert!(schema.is_valid(&run));
     // The files of earlier releases lack these, and stay valid.
@@ -116,16 +116,16 @@ fn a_schema_rejects_missing_and_unknown_keys() {
 
 #[test]
 fn an_exploration_matches_its_schema() {
-    let (green, code) = trial(&["explore", PASSES, "--seeds", "2"]);
+    let (green, code) = json_and_code(&["explore", PASSES, "--seeds", "2"]);
     assert_matches("explore", &green);
     assert_eq!((code, green["runs"].as_u64()), (0, Some(2)));
-    let (red, code) = trial(&["explore", LOSES, "--seeds", "2"]);
+    let (red, code) = json_and_code(&["explore", LOSES, "--seeds", "2"]);
     assert_matches("explore", &red);
     assert_eq!((code, red["failures"].as_array().is_some_and(|all| !all.is_empty())), (10, true), "{red:#}");
 }
 
 #[test]
 fn the_lists_match_their_schemas() {
-    assert_matches("scenario-list", &trial(&["scenario", "list"]).0);
-    assert_matches("bugs", &trial(&["bugs", "list"]).0);
+    assert_matches("scenario-list", &json_and_code(&["scenario", "list"]).0);
+    assert_matches("bugs", &json_and_code(&["bugs", "list"]).0);
 }

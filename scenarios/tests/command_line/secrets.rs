@@ -31,8 +31,9 @@ fn leaks(path: &Path) -> Vec<String> {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn an_inherited_password_is_in_no_folder_shard_or_bundle_and_the_run_repeats() {
-    let Some(user) = crate::guests::user("", "echo $DATABASE_URL; echo denied for $1; false") else { return };
+    let user = crate::guests::user("", "echo $DATABASE_URL; echo denied for $1; false");
     let app = "-- bash connect.sh sh app.sh MADEUP30";
     assert!(with_secret(&user, &format!("run one.toml --seed 1 --out all/red {app}"), 10).contains("denied for ***"));
     with_secret(&user, "pack all/red --out all/red.tar", 0);
@@ -51,8 +52,9 @@ fn an_inherited_password_is_in_no_folder_shard_or_bundle_and_the_run_repeats() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_password_in_json_is_hidden_and_the_name_of_a_topic_is_not() {
-    let Some(user) = crate::guests::user("", "echo $APPLICATION_JSON $PASSENGER_TOPIC; false") else { return };
+    let user = crate::guests::user("", "echo $APPLICATION_JSON $PASSENGER_TOPIC; false");
     let mut command =
         user.command("run one.toml --seed 1 --out red --topic passengers.v1:1 -- bash connect.sh sh app.sh");
     command.env("APPLICATION_JSON", r#"{"password":"MADEUP12"}"#).env("PASSENGER_TOPIC", "passengers.v1");
@@ -64,8 +66,9 @@ fn a_password_in_json_is_hidden_and_the_name_of_a_topic_is_not() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_file_that_a_replay_needs_keeps_its_secret_and_is_named() {
-    let Some(user) = crate::guests::user("", "") else { return };
+    let user = crate::guests::user("", "");
     user.write("input.tsv", "MADEUP30\tvalue\n");
     let run = "run one.toml --seed 1 --out red --copies in:out --expect at-least-once --input input.tsv -- bash connect.sh true";
     let text = with_secret(&user, run, 10);
@@ -76,8 +79,9 @@ fn a_file_that_a_replay_needs_keeps_its_secret_and_is_named() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn pack_names_an_untracked_file_and_can_leave_it_out() {
-    let Some(user) = crate::guests::user("", "cat .env notes .git/config >/dev/null; false") else { return };
+    let user = crate::guests::user("", "cat .env notes .git/config >/dev/null; false");
     user.write(".env", "A=MADEUP01");
     user.write("notes", "the door opens with MADEUP02");
     let mut git = watchdog::command("sh");

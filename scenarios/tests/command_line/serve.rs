@@ -18,7 +18,7 @@ use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
-fn trial(dir: &Path, args: &[&str]) -> Command {
+fn piped(dir: &Path, args: &[&str]) -> Command {
     let mut command = crate::user::trial(dir, "--format json");
     command.args(args).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
@@ -32,7 +32,7 @@ fn result(output: Output) -> (i32, Value) {
 }
 
 fn run(dir: &Path, args: &[&str]) -> (i32, Value) {
-    result(trial(dir, args).output().unwrap())
+    result(piped(dir, args).output().unwrap())
 }
 
 struct Server {
@@ -51,7 +51,7 @@ impl Server {
         )
         .unwrap();
         let fixed = ["serve", "one.toml", "--port", "0", "--topic", "t", "--out", "run", "--addresses", "addresses"];
-        let mut process = trial(dir.path(), &[&fixed, args].concat()).spawn().unwrap();
+        let mut process = piped(dir.path(), &[&fixed, args].concat()).spawn().unwrap();
         let addresses = loop {
             match std::fs::read(dir.path().join("addresses")) {
                 Ok(bytes) => break serde_json::from_slice(&bytes).unwrap(),

@@ -48,8 +48,9 @@ fn the_list_begins_with_scenarios_for_users_and_only_counts_the_regressions() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_command_that_cannot_start_shows_its_own_error() {
-    let Some(user) = crate::guests::user("", "") else { return };
+    let user = crate::guests::user("", "");
     for command in ["hunt --simulated --tries 1", "hunt --tries 1", "run one.toml", "explore one.toml --runs 1"] {
         user.sees(&format!("{command} -- bash absent.sh"), 10, &["It printed \"bash: absent.sh: No such file"]);
     }
@@ -62,19 +63,20 @@ check.command = 'echo input $(cat $KAFKA_TRIAL_INPUT); false'
 ";
 const RUN: &str = "run one.toml --seed 1 --system own/shop.toml";
 
-fn user_with_flags(flags: &str) -> Option<User> {
-    let user = crate::guests::user("", "")?;
+fn user_with_flags(flags: &str) -> User {
+    let user = crate::guests::user("", "");
     std::fs::create_dir(user.0.path().join("own")).unwrap();
     user.write("own/shop.toml", &format!("{SYSTEM}{flags}"));
     user.write("own/orders.txt", "apples\n");
-    Some(user)
+    user
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn the_file_of_a_system_has_flags_and_the_command_line_replaces_them() {
     let flags =
         "feed = 'orders'\ninput = 'orders.txt'\ntopic = ['a:2', 'b']\nrestarts = 3\ndate = 2030-01-02\ntls = false";
-    let Some(user) = user_with_flags(flags) else { return };
+    let user = user_with_flags(flags);
     user.sees(RUN, 10, &["apples", "--topic a:2 --topic b:1", "--restarts 3", "--date 2030-01-02"]);
 
     // The line that repeats a run has no flag for a default, so it must not read the table again.
@@ -90,6 +92,7 @@ fn the_file_of_a_system_has_flags_and_the_command_line_replaces_them() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_wrong_flag_in_the_file_of_a_system_is_named() {
     for (flags, why) in [
         ("seed = 1", "[flags]: unknown key `seed`; expected one of topic,"),
@@ -99,7 +102,7 @@ fn a_wrong_flag_in_the_file_of_a_system_is_named() {
         ("restarts = [1, 2]", "cannot be used multiple times"),
         ("feed = 'a'\ncopies = 'a:b'", "cannot be used with"),
     ] {
-        let Some(user) = user_with_flags(flags) else { return };
+        let user = user_with_flags(flags);
         assert!(!user.sees(RUN, 14, &["own/shop.toml: ", why]).contains("hunter2"));
     }
 }

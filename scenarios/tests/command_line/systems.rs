@@ -24,16 +24,17 @@ const CLIENT: &str =
     "for row; do until (exec 3<>/dev/tcp/db/7000 && echo $row >&3 && read -t 3 <&3); do sleep 1; done; done";
 const RUN: &str = "run one.toml --seed 1 --system shop.toml";
 
-pub fn user(steps: &str) -> Option<User> {
-    let user = crate::guests::user(steps, CLIENT)?;
+pub fn user(steps: &str) -> User {
+    let user = crate::guests::user(steps, CLIENT);
     user.write("shop.toml", SYSTEM);
     assert!(Command::new("cc").args(["-o", "store", "store.c"]).current_dir(&user.0).status().unwrap().success());
-    Some(user)
+    user
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_hunt_finds_a_lost_answer_and_a_new_process_repeats_it() {
-    let Some(user) = user("") else { return };
+    let user = user("");
     let hunt = user.json("hunt one.toml --simulated --runs 1 --tries 1 --system shop.toml");
     let failure = &hunt["failures"][0];
     assert_eq!(failure["rate"]["faults"].as_array().map(Vec::len), Some(1), "{hunt:#}");
@@ -50,6 +51,7 @@ fn a_hunt_finds_a_lost_answer_and_a_new_process_repeats_it() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn each_kind_of_fault_reaches_a_service() {
     let at = |nth, action| format!("[[step]]\non = {{ event = 'message', to = 'db', nth = {nth} }}\n{action}\n");
     let steps = [
@@ -61,13 +63,14 @@ fn each_kind_of_fault_reaches_a_service() {
         at(5, "clock-step = { node = 'service(db)', by = '1h' }"),
     ];
     // A step without an effect would make it inconclusive.
-    let Some(user) = user(&steps.concat()) else { return };
+    let user = user(&steps.concat());
     user.sees(&format!("-v {RUN}"), 0, &["The check passed: rows 0123.", "db starts again", "the disk of db is full"]);
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_system_that_cannot_work_gets_its_cause() {
-    let Some(user) = user("") else { return };
+    let user = user("");
     for (service, code, why) in [
         (
             "command = './store'\nport = 7001",
@@ -92,22 +95,23 @@ fn a_system_that_cannot_work_gets_its_cause() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn renaming_a_service_to_one_of_our_words_changes_only_its_name() {
     let result = |name: &str| {
         let user = user(&format!(
             "[[step]]\non = {{ event = 'message', to = '{name}' }}\nkill-command = {{ service = '{name}', down = '3s' }}\n"
-        ))?;
+        ));
         user.edit("shop.toml", "db", name);
         user.edit("app.sh", "db", name);
         let text = user.sees(&format!("{RUN} --no-files"), 0, &[]);
         let (story, _) = text.split_once("Run again").unwrap();
         // The name of a host also decides its random delays.
-        Some(story.replace(|letter: char| letter.is_ascii_digit(), ""))
+        story.replace(|letter: char| letter.is_ascii_digit(), "")
     };
 
-    let Some(plain) = result("rrrrr") else { return };
+    let plain = result("rrrrr");
     assert!(plain.contains("rrrrr"), "{plain}");
     for name in ["topic", "reads", "of-at"] {
-        assert_eq!(result(name).unwrap(), plain.replace("rrrrr", name));
+        assert_eq!(result(name), plain.replace("rrrrr", name));
     }
 }

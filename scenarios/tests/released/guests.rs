@@ -1,7 +1,7 @@
 //! The runs of simulated commands open. With another command or build a run differs (13), but what was stored must apply.
 
+use crate::exits_with;
 use crate::frozen::{unpacked, unpacked_with};
-use crate::trial;
 use serde_json::Value;
 
 #[track_caller]
@@ -13,7 +13,7 @@ fn assert_has(printed: &[u8], part: &str) {
 #[test]
 fn the_options_of_a_simulated_command_are_replayed() {
     for dir in unpacked("trial", 4..) {
-        let replayed = trial(dir.path(), "--format json replay runs/simulated -- true", &[13]);
+        let replayed = exits_with(dir.path(), "--format json replay runs/simulated -- true", &[13]);
         let current: Value = serde_json::from_slice(&replayed.stdout).unwrap();
         let line = current["reproduce"].as_str().unwrap();
         assert!(line.contains("--copies orders:invoices") && line.contains("--instances 2"), "{line}");
@@ -24,7 +24,7 @@ fn the_options_of_a_simulated_command_are_replayed() {
 fn the_feed_the_check_and_the_machine_of_a_command_are_replayed() {
     for dir in unpacked_with("trial", 5.., "runs/checked") {
         let dir = dir.path();
-        assert_has(&trial(dir, "replay runs/checked", &[2]).stderr, "--check 'echo checked'");
+        assert_has(&exits_with(dir, "replay runs/checked", &[2]).stderr, "--check 'echo checked'");
 
         let check = "echo $(wc -l < $KAFKA_TRIAL_INPUT) records";
         let mut replay = watchdog::command(crate::TRIAL);
@@ -41,7 +41,7 @@ fn the_feed_the_check_and_the_machine_of_a_command_are_replayed() {
 #[test]
 fn the_date_of_a_command_is_replayed() {
     for dir in unpacked("trial", 6..) {
-        trial(dir.path(), "replay runs/simulated --output printed -- date -u +%F", &[13]);
+        exits_with(dir.path(), "replay runs/simulated --output printed -- date -u +%F", &[13]);
         assert_has(&std::fs::read(dir.path().join("printed")).unwrap(), "2026-03-02");
     }
 }
@@ -50,8 +50,8 @@ fn the_date_of_a_command_is_replayed() {
 fn a_system_is_replayed() {
     for dir in unpacked_with("trial", 5.., "runs/system") {
         let words = "replay runs/system --system system.toml";
-        assert_has(&trial(dir.path(), "replay runs/system", &[2]).stderr, words);
-        assert_has(&trial(dir.path(), words, &[0, 13]).stdout, "The check passed: booked");
+        assert_has(&exits_with(dir.path(), "replay runs/system", &[2]).stderr, words);
+        assert_has(&exits_with(dir.path(), words, &[0, 13]).stdout, "The check passed: booked");
     }
 }
 
@@ -60,7 +60,7 @@ fn a_system_is_replayed() {
 fn a_bundle_runs_the_program_that_only_it_has() {
     for dir in unpacked_with("trial", 5.., "bundle.tar") {
         assert!(!dir.path().join("hello").exists());
-        trial(dir.path(), "replay --bundle bundle.tar --output printed -- ./hello", &[11, 13]);
+        exits_with(dir.path(), "replay --bundle bundle.tar --output printed -- ./hello", &[11, 13]);
         assert_has(&std::fs::read(dir.path().join("printed")).unwrap(), "hello from the bundle");
     }
 }

@@ -19,14 +19,14 @@ use std::process::Output;
 const TRIAL: &str = env!("CARGO_BIN_EXE_trial");
 
 /// Runs `trial` in `dir`, and expects one of these exit codes.
-fn trial(dir: &Path, words: &str, codes: &[i32]) -> Output {
+fn exits_with(dir: &Path, words: &str, codes: &[i32]) -> Output {
     let output = watchdog::command(TRIAL).args(words.split(' ')).current_dir(dir).output().unwrap();
     assert!(codes.contains(&output.status.code().unwrap()), "trial {words}: {output:?}");
     output
 }
 
 fn trial_json(dir: &Path, words: &str, code: i32) -> Value {
-    serde_json::from_slice(&trial(dir, &format!("{words} --format json"), &[code]).stdout).unwrap()
+    serde_json::from_slice(&exits_with(dir, &format!("{words} --format json"), &[code]).stdout).unwrap()
 }
 
 /// The names in a folder, without their extensions.
@@ -117,7 +117,7 @@ fn scenarios_keep_their_names_and_their_grammar() {
         assert_kept("the catalog", &names, &catalog);
         let mut files: Vec<_> = names.iter().map(|name| format!("catalog/{name}.toml")).collect();
         files.retain(|file| checked.insert(std::fs::read(dir.join(file)).unwrap()));
-        trial(dir, &format!("scenario check {}", files.join(" ")), &[0]);
+        exits_with(dir, &format!("scenario check {}", files.join(" ")), &[0]);
     }
     for dir in unpacked("trial", 2..) {
         let dir = dir.path();
@@ -131,7 +131,7 @@ fn scenarios_keep_their_names_and_their_grammar() {
 fn the_scenarios_among_the_examples_stay_valid() {
     for dir in frozen::releases(5..).map(|release| release.join("examples/operators")).filter(|dir| dir.exists()) {
         let files: String = stems(&dir).iter().map(|name| format!(" {name}.toml")).collect();
-        trial(&dir, &format!("scenario check{files}"), &[0]);
+        exits_with(&dir, &format!("scenario check{files}"), &[0]);
     }
 }
 
@@ -183,10 +183,10 @@ fn histories_keep_their_verdicts_and_their_allowed_losses() {
 #[test]
 fn the_folder_of_a_run_is_replayed() {
     for dir in unpacked("trial", 2..) {
-        let replayed = trial(dir.path(), "replay runs/no-fault", &[0, 13]);
+        let replayed = exits_with(dir.path(), "replay runs/no-fault", &[0, 13]);
         assert!(replayed.stdout.starts_with(b"PASS  no-fault"), "{replayed:?}");
         for name in stems(&dir.path().join("runs")) {
-            trial(dir.path(), &format!("scenario check runs/{name}/scenario.toml"), &[0]);
+            exits_with(dir.path(), &format!("scenario check runs/{name}/scenario.toml"), &[0]);
         }
     }
 }
@@ -199,7 +199,7 @@ fn the_spec_of_a_folder_chooses_its_seed() {
         let seed = std::mem::replace(&mut results["seed"], "f".repeat(16).into());
         std::fs::write(file, results.to_string()).unwrap();
 
-        let replayed = trial(dir.path(), "replay runs/no-fault --format json", &[0, 13]);
+        let replayed = exits_with(dir.path(), "replay runs/no-fault --format json", &[0, 13]);
         assert_eq!(serde_json::from_slice::<Value>(&replayed.stdout).unwrap()["seed"], seed);
     }
 }
@@ -209,7 +209,7 @@ fn a_replay_keeps_the_verdict_and_the_assumptions_of_its_folder() {
     for dir in unpacked("trial", 6..) {
         for (name, code) in [("no-fault", 0), ("violation", 10), ("inconclusive", 11)] {
             let released = json(&dir.path().join(format!("runs/{name}/run.json")));
-            let replayed = trial(dir.path(), &format!("replay runs/{name} --format json"), &[code, 13]);
+            let replayed = exits_with(dir.path(), &format!("replay runs/{name} --format json"), &[code, 13]);
             let current: Value = serde_json::from_slice(&replayed.stdout).unwrap();
 
             assert_eq!(current["verdict"], released["verdict"], "{name}");
@@ -225,7 +225,7 @@ fn the_folder_of_a_run_without_a_timeline_is_reported_as_it_was_written() {
         for name in stems(&runs) {
             let (words, folder) = (format!("report {name}"), runs.join(&name));
             let written = std::fs::read_to_string(folder.join("report.txt")).unwrap();
-            assert_eq!(String::from_utf8(trial(&runs, &words, &[0]).stdout).unwrap(), written);
+            assert_eq!(String::from_utf8(exits_with(&runs, &words, &[0]).stdout).unwrap(), written);
             assert_eq!(trial_json(&runs, &words, 0), json(&folder.join("run.json")));
         }
     }
@@ -266,7 +266,7 @@ fn a_timeline_gives_the_results_and_the_page_of_its_run() {
             let released = json(&folder.join("run.json"));
             std::fs::remove_file(folder.join("run.json")).unwrap();
             assert_values_kept(&name, &released, &trial_json(&runs, &words, 0));
-            trial(&runs, &words, &[0]);
+            exits_with(&runs, &words, &[0]);
             let page = std::fs::read_to_string(folder.join("report.html")).unwrap();
             assert!(page.contains(released["fingerprint"].as_str().unwrap()), "{name}");
         }
@@ -277,7 +277,7 @@ fn a_timeline_gives_the_results_and_the_page_of_its_run() {
 #[test]
 fn the_recording_of_outside_clients_is_replayed() {
     for dir in unpacked("trial", 3..5) {
-        let printed = String::from_utf8(trial(dir.path(), "replay runs/serve", &[0, 13]).stdout).unwrap();
+        let printed = String::from_utf8(exits_with(dir.path(), "replay runs/serve", &[0, 13]).stdout).unwrap();
         assert!(printed.contains("billing-in and billing-out ("), "{printed}");
     }
 }
@@ -285,7 +285,7 @@ fn the_recording_of_outside_clients_is_replayed() {
 #[test]
 fn a_recording_keeps_its_check_and_its_assertions() {
     for dir in unpacked("trial", 5..) {
-        let printed = String::from_utf8(trial(dir.path(), "replay runs/serve", &[10, 13]).stdout).unwrap();
+        let printed = String::from_utf8(exits_with(dir.path(), "replay runs/serve", &[10, 13]).stdout).unwrap();
         for part in ["billing-in and billing-out (", "The check passed: checked", "failed: balanced"] {
             assert!(printed.contains(part), "{part}: {printed}");
         }
@@ -312,7 +312,7 @@ fn a_stored_input_keeps_its_headers_its_times_and_its_bursts() {
 #[test]
 fn the_folder_of_a_run_on_apache_kafka_keeps_its_version_and_its_log() {
     for dir in unpacked_with("trial", 4.., "runs/kafka") {
-        let refused = String::from_utf8(trial(dir.path(), "replay runs/kafka", &[2]).stderr).unwrap();
+        let refused = String::from_utf8(exits_with(dir.path(), "replay runs/kafka", &[2]).stderr).unwrap();
         assert!(refused.contains("replay runs/kafka --kafka 4.3.1"), "{refused}");
 
         let folder = dir.path().join("runs/kafka");
@@ -328,7 +328,7 @@ fn shards_are_merged_with_the_same_results() {
     for dir in unpacked("trial", 3..) {
         let merged = trial_json(dir.path(), "merge shards --out merged", 10);
         assert_values_kept("merged", &json(&dir.path().join("merged.json")), &merged);
-        trial(dir.path(), &format!("check {}", merged["failures"][0]["folder"].as_str().unwrap()), &[10]);
+        exits_with(dir.path(), &format!("check {}", merged["failures"][0]["folder"].as_str().unwrap()), &[10]);
     }
 }
 
@@ -357,7 +357,7 @@ fn the_shards_of_a_hunt_keep_their_reduced_failure() {
 #[test]
 fn a_corpus_keeps_its_scenarios() {
     for dir in unpacked_with("trial", 5.., "corpus") {
-        trial(dir.path(), "merge corpus --corpus new", &[0]);
+        exits_with(dir.path(), "merge corpus --corpus new", &[0]);
         assert_kept("the corpus", &stems(&dir.path().join("corpus")), &stems(&dir.path().join("new")));
     }
 }
@@ -380,7 +380,7 @@ fn exit_codes_are_kept() {
             ("replay runs/no-fault", 13),
             ("run invalid.toml", 14),
         ] {
-            trial(dir, words, &[code]);
+            exits_with(dir, words, &[code]);
         }
     }
 }

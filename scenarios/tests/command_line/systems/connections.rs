@@ -19,8 +19,9 @@ service.load = { command = "bash app.sh", once = true, after = ["db"] }
 "#;
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn each_fault_of_a_connection_looks_to_the_client_as_on_linux() {
-    let Some(user) = user("") else { return };
+    let user = user("");
     user.write("app.sh", CLIENT);
     user.write("shop.toml", SYSTEM);
 
@@ -43,12 +44,13 @@ fn each_fault_of_a_connection_looks_to_the_client_as_on_linux() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_step_at_the_wrong_moment_is_refused() {
     for (action, why) in [
         ("break-connection = { how = 'close' }", "`break-connection` needs a message"),
         ("shape-input = { by = 'retention' }", "the input is shaped before the application starts"),
     ] {
-        let Some(user) = user(&format!("[[step]]\nat = '1s'\n{action}")) else { return };
+        let user = user(&format!("[[step]]\nat = '1s'\n{action}"));
         user.sees("run one.toml --system shop.toml", 14, &[why]);
     }
 }

@@ -29,8 +29,9 @@ fn all_guarantees() -> String {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn stored_runs_count_only_until_the_application_changes() {
-    let Some(user) = user("", COPIES_ALL) else { return };
+    let user = user("", COPIES_ALL);
     let line = explore("--records 20 --out o");
     user.sees(&line, 0, &[]);
     user.sees(&line, 0, &["continues after 2 runs"]);
@@ -48,8 +49,9 @@ fn stored_runs_count_only_until_the_application_changes() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn stored_runs_count_only_until_the_check_the_input_or_a_variable_changes() {
-    let Some(user) = user("", &format!("{COPIES_ALL}test -z \"$BROKEN\"")) else { return };
+    let user = user("", &format!("{COPIES_ALL}test -z \"$BROKEN\""));
     user.write("check.sh", "true");
     user.write("input", "a\t1\nb\t2\n");
     let line = explore("--input input --check ./check.sh --out o");
@@ -68,9 +70,10 @@ fn stored_runs_count_only_until_the_check_the_input_or_a_variable_changes() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn shards_of_two_versions_of_an_application_are_not_merged() {
     for command in ["explore one.toml --runs 2", "hunt one.toml --simulated --runs 2"] {
-        let Some(user) = user("", COPIES_ALL) else { return };
+        let user = user("", COPIES_ALL);
         let shard = |index| {
             user.json(&format!("{command} --shard {index}/2 --out o {TOPICS} {COPIES} --records 20 -- sh app.sh"))
         };
@@ -131,8 +134,9 @@ fn the_recipe_for_slurm_judges_only_the_campaign_of_its_call() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn every_format_says_that_nothing_has_judged_the_result_and_none_counts_lost_records() {
-    let Some(user) = user("", DROPS_HALF) else { return };
+    let user = user("", DROPS_HALF);
     let printed = |format: &str, command: &str| {
         let trial = user.command(&format!("--format {format} {command} {TOPICS} --feed in --records 20 -- sh app.sh"));
         crate::user::printed(trial, 0)[0].clone()
@@ -152,8 +156,9 @@ fn every_format_says_that_nothing_has_judged_the_result_and_none_counts_lost_rec
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn an_accepted_crash_passes_only_if_each_copy_is_there() {
-    let Some(user) = user("", &format!("{DROPS_HALF}exit 1")) else { return };
+    let user = user("", &format!("{DROPS_HALF}exit 1"));
     let line = explore("--records 20 --accept list");
     for list in ["command", "command\ninconclusive"] {
         user.write("list", list);
@@ -184,8 +189,9 @@ fn a_gate_checks_the_rest_of_a_run_that_fail_fast_would_end() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_hunt_names_the_faults_that_its_cluster_rules_out() {
-    let Some(user) = user("", COPIES_ALL) else { return };
+    let user = user("", COPIES_ALL);
     let hunt = format!("hunt one.toml --simulated --runs 1 {TOPICS} {COPIES} --records 20 -- sh app.sh");
     let leaders = "Changes of the leader were not searched, because in and out have only one replica.";
     user.sees(&hunt, 0, &[leaders, "Power losses of brokers were not searched", "--set replication.factor=3"]);

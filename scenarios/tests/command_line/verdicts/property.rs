@@ -250,13 +250,13 @@ impl Case {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn no_option_turns_a_faulty_subject_into_a_silent_pass_or_a_correct_one_into_a_failure() {
     let number = |name: &str, default: u64| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let first = number("VERDICT_SEED", 0);
     let mut counts = std::collections::BTreeMap::new();
     for case in (first..first + number("VERDICT_SEEDS", SAMPLE)).map(Case::draw) {
-        let user = if case.subject == Subject::Application { crate::guests::user("", "") } else { Some(User::new()) };
-        let Some(user) = user else { continue };
+        let user = if case.subject == Subject::Application { crate::guests::user("", "") } else { User::new() };
         *counts.entry((case.is_faulty, case.is_complete(), case.check(&user))).or_insert(0) += 1;
     }
     println!("cases by (faulty, complete, exit code): {counts:?}");

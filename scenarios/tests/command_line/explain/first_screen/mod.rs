@@ -1,6 +1,6 @@
 //! The first screen names the cause, and `trial check` agrees with it.
 
-use super::trial;
+use super::outcome;
 use serde_json::Value;
 
 /// Runs a scenario, and compares the results with those of `trial check`. Returns the report as one line.
@@ -8,9 +8,9 @@ fn screen(scenario: &str, exit_code: i32) -> String {
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path();
     std::fs::write(folder.join("file.toml"), scenario).expect("a file");
-    let (text, error, code) = trial(folder, &["run", "file.toml", "--seed", "1", "--out", "run"]);
+    let (text, error, code) = outcome(folder, &["run", "file.toml", "--seed", "1", "--out", "run"]);
     assert_eq!(code, Some(exit_code), "{text}{error}");
-    let (checked, error, code) = trial(folder, &["check", "run", "--format", "json"]);
+    let (checked, error, code) = outcome(folder, &["check", "run", "--format", "json"]);
     assert_eq!(code, Some(exit_code), "{checked}{error}");
     let run = std::fs::read_to_string(folder.join("run/run.json")).expect("a file");
     let [run, checked] = [run, checked].map(|text| serde_json::from_str::<Value>(&text).expect("JSON"));
@@ -79,7 +79,7 @@ fn an_inconclusive_run_stays_so_when_it_is_checked() {
 #[test]
 fn clients_have_names_and_causes_come_before_their_effects() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (text, ..) = trial(folder.path(), &["run", "acks-1-power-loss", "--seed", "7", "--no-files", "-v"]);
+    let (text, ..) = outcome(folder.path(), &["run", "acks-1-power-loss", "--seed", "7", "--no-files", "-v"]);
     assert!(text.contains("producer-1 sent value") && !text.contains(": session "), "{text}");
     assert_in_order(&text, &["What happened", "is fenced", "leaves the ISR", "becomes leader"]);
 }

@@ -1,13 +1,13 @@
 //! `trial check` with the files of other tools.
 
-use super::trial;
+use super::outcome;
 
 /// Checks a history, and asserts the exit code and a part of the output. Returns the output.
 #[track_caller]
 fn check(history: &str, flags: &[&str], code: i32, part: &str) -> String {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("history.edn"), history).expect("a file");
-    let (stdout, stderr, found) = trial(folder.path(), &[&["check", "."], flags].concat());
+    let (stdout, stderr, found) = outcome(folder.path(), &[&["check", "."], flags].concat());
     let output = stdout + &stderr;
     assert!(found == Some(code) && output.contains(part), "{history}\n{found:?}: {output}");
     output
@@ -130,7 +130,7 @@ fn the_size_of_a_history_is_limited() {
     let history = sequence(&[["read", "nil", "nil"]]);
     check(&history, &["--max-size", &history.len().to_string()], 0, "PASS");
     check(&history, &["--max-size", &(history.len() - 1).to_string()], 14, "--max-size");
-    let (_, stderr, code) = trial(".".as_ref(), &["check", "/dev/zero"]);
+    let (_, stderr, code) = outcome(".".as_ref(), &["check", "/dev/zero"]);
     assert!(code == Some(14) && stderr.contains("NUL bytes"), "{stderr}");
 }
 

@@ -1,6 +1,6 @@
 //! Stored runs are read without a simulation, and the text in them stays text.
 
-use super::trial;
+use super::outcome;
 use std::path::Path;
 use std::process::Command;
 
@@ -20,7 +20,7 @@ duration = "5s"
 fn run_small(file: &str) -> (tempfile::TempDir, String) {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join(file), SMALL).expect("a file");
-    let (text, error, code) = trial(folder.path(), &["run", file, "--seed", "1", "--out", "run"]);
+    let (text, error, code) = outcome(folder.path(), &["run", file, "--seed", "1", "--out", "run"]);
     assert_eq!(code, Some(0), "{text}{error}");
     (folder, text)
 }
@@ -34,11 +34,11 @@ fn a_run_is_shown_from_its_timeline_alone() {
     for name in ["report.html", "run.json", "scenario.toml", "checkpoints.txt", "history.jsonl"] {
         std::fs::remove_file(run.join(name)).expect("the folder is writable");
     }
-    assert_eq!(trial(folder, &["report", "run"]).0 + "Look closer  run/report.html\n", text);
-    assert_eq!(trial(folder, &["report", "run", "--format", "json"]).0, results);
+    assert_eq!(outcome(folder, &["report", "run"]).0 + "Look closer  run/report.html\n", text);
+    assert_eq!(outcome(folder, &["report", "run", "--format", "json"]).0, results);
     assert!(read("report.html") == page);
 
-    let version = trial(folder, &["--version"]).0;
+    let version = outcome(folder, &["--version"]).0;
     let commit = version.trim_end().trim_end_matches(')').split_once("(commit ").expect("a commit").1;
     assert!([text, page].iter().all(|text| text.contains(&format!("commit {commit}"))));
     assert!(results.contains(&format!("\"commit\": \"{commit}\"")));
@@ -47,7 +47,7 @@ fn a_run_is_shown_from_its_timeline_alone() {
 #[test]
 fn a_question_and_a_path_stay_text() {
     let (folder, text) = run_small("it's $a file.toml");
-    let colored = trial(folder.path(), &["report", "run", "--color", "always"]).0;
+    let colored = outcome(folder.path(), &["report", "run", "--color", "always"]).0;
     assert!(colored.starts_with('\u{1b}'), "{colored}");
     for text in [&text, &colored] {
         assert!(text.contains(r"Red\u001b[31m\u001b[2J? ::error::no \u0023#[error]no"), "{text}");
@@ -73,7 +73,7 @@ fn version_1() -> Vec<u8> {
 fn with_timeline(bytes: &[u8], words: &[&str]) -> (String, String, Option<i32>) {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("timeline.jsonl.gz"), bytes).expect("a file");
-    trial(folder.path(), words)
+    outcome(folder.path(), words)
 }
 
 #[test]
@@ -105,8 +105,8 @@ fn a_failed_boot_is_not_blamed_on_the_steps() {
     let folder = tempfile::tempdir().expect("a folder");
     let more = "[network]\nlatency = \"40s\"\n[[step]]\nat = \"1s\"\ncrash = { node = \"broker-1\", down = \"1s\" }\n";
     std::fs::write(folder.path().join("slow.toml"), format!("{SMALL}{more}")).expect("a file");
-    let (text, error, code) = trial(folder.path(), &["run", "slow.toml", "--seed", "1", "--out", "run"]);
+    let (text, error, code) = outcome(folder.path(), &["run", "slow.toml", "--seed", "1", "--out", "run"]);
     assert_eq!((code, text.contains("trial explain")), (Some(11), false), "{text}{error}");
-    let (text, error, code) = trial(folder.path(), &["explain", "run"]);
+    let (text, error, code) = outcome(folder.path(), &["explain", "run"]);
     assert_eq!((code, text.contains("`[network]`")), (Some(0), true), "{text}{error}");
 }

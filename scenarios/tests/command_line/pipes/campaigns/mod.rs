@@ -37,20 +37,20 @@ impl Folder {
 
     /// Returns stdout and stderr.
     #[track_caller]
-    fn trial(&self, words: &str, code: i32) -> [String; 2] {
+    fn printed(&self, words: &str, code: i32) -> [String; 2] {
         crate::user::printed(self.command(words), code)
     }
 
     #[track_caller]
     fn json(&self, words: &str, code: i32) -> Value {
-        let value = serde_json::from_str(&self.trial(&format!("{words} --format json"), code)[0]).unwrap();
+        let value = serde_json::from_str(&self.printed(&format!("{words} --format json"), code)[0]).unwrap();
         assert_matches(&value);
         value
     }
 
     #[track_caller]
     fn refuses(&self, words: &str, code: i32, part: &str) {
-        let [stdout, stderr] = self.trial(words, code);
+        let [stdout, stderr] = self.printed(words, code);
         assert!(stdout.is_empty() && stderr.lines().count() == 1 && stderr.contains(part), "{part}: {stderr}");
     }
 }
@@ -67,7 +67,7 @@ fn assert_matches(value: &Value) {
 fn shards_in_any_order_and_with_retries_equal_the_whole_campaign() {
     let (folder, explore) = (Folder::new(), "explore good.toml bad.toml --seeds 4 --no-shrink");
     for (shard, out, code) in [(0, "a", 10), (1, "b", 10), (2, "b", 0), (0, "retry", 10)] {
-        folder.trial(&format!("{explore} --shard {shard}/3 --out {out}"), code);
+        folder.printed(&format!("{explore} --shard {shard}/3 --out {out}"), code);
     }
     let merged = folder.json("merge a b", 10);
     let kept = merged["failures"][0]["folder"].as_str().unwrap();
@@ -82,10 +82,10 @@ fn shards_in_any_order_and_with_retries_equal_the_whole_campaign() {
 fn every_format_names_missing_shards() {
     let folder = Folder::new();
     // Shard 3 has no runs.
-    folder.trial("explore good.toml --seeds 3 --shard 1/4 --out a", 0);
+    folder.printed("explore good.toml --seeds 3 --shard 1/4 --out a", 0);
     assert_eq!(folder.json("merge a", 11)["missing_shards"], json!([0, 2]));
-    let [text, _] = folder.trial("merge a", 11);
-    let [junit, _] = folder.trial("merge a --format junit", 11);
+    let [text, _] = folder.printed("merge a", 11);
+    let [junit, _] = folder.printed("merge a --format junit", 11);
     assert!(junit.contains("<failure"), "{junit}");
     for output in [text, junit, folder.read("target/trial/campaign-0000000000000000.html")] {
         assert!(output.contains("Shards 0 and 2 of 4 are missing."), "{output}");
@@ -95,7 +95,7 @@ fn every_format_names_missing_shards() {
 #[test]
 fn a_cut_or_foreign_shard_is_refused_in_one_sentence() {
     let folder = Folder::new();
-    folder.trial("explore good.toml --seeds 2 --out a", 0);
+    folder.printed("explore good.toml --seeds 2 --out a", 0);
     let text = folder.read("a/shard-0-of-1.jsonl");
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     for (changed, code, part) in [
@@ -121,7 +121,7 @@ fn a_cut_or_foreign_shard_is_refused_in_one_sentence() {
     folder.refuses("explore good.toml --seeds 2 --out a --set min.insync.replicas=1", 2, "settings differs");
     folder.refuses("explore good.toml --out good.toml", 2, "good.toml");
     assert_eq!(folder.read("a/shard-0-of-1.jsonl"), text);
-    folder.trial("explore good.toml --seeds 2 --out a", 0);
+    folder.printed("explore good.toml --seeds 2 --out a", 0);
 
     let mut run: Value = serde_json::from_str(lines[1]).unwrap();
     run["run"]["fingerprint"] = "0".repeat(32).into();
@@ -156,7 +156,7 @@ fn a_fault_that_never_fires_is_drawn_but_has_no_effect() {
 fn a_run_of_the_swarm_is_the_run_of_its_seed() {
     let folder = Folder::new();
     folder.refuses("explore --swarm --set min.insync.replicas=1", 2, "give the settings of brokers to --config");
-    folder.trial("explore --swarm good.toml", 2);
+    folder.printed("explore --swarm good.toml", 2);
     // Any verdict is fine here.
     let json = |words: &str| serde_json::from_slice::<Value>(&folder.command(words).output().unwrap().stdout).unwrap();
     let size = |campaign: &u64| {
@@ -175,7 +175,7 @@ fn a_run_of_the_swarm_is_the_run_of_its_seed() {
 #[test]
 fn a_verification_with_too_little_evidence_is_inconclusive() {
     let folder = Folder::new();
-    folder.trial("verify --time 0s", 2);
+    folder.printed("verify --time 0s", 2);
     folder.refuses("verify --out good.toml", 2, "good.toml");
     let result = folder.json("verify --time 0.001ms --out a", 11);
     assert_matches(&result["campaign"]);
@@ -192,7 +192,7 @@ fn one_run_of_each_failure_is_shrunk_and_reaches_the_merge() {
     let folder = Folder::new();
     let step = "\n[[step]]\nat = '100ms'\nrequired = false\nclock-freeze.node = 'broker-1'\n";
     folder.write("bad.toml", &(folder.read("bad.toml") + step));
-    folder.trial("explore bad.toml --seeds 2 --out a", 10);
+    folder.printed("explore bad.toml --seeds 2 --out a", 10);
     let failure = &folder.json("merge a", 10)["failures"][0];
     let file = failure["smallest"].as_str().unwrap();
     assert!(!folder.read(file).contains("clock-freeze"));
