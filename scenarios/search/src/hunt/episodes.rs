@@ -60,7 +60,7 @@ const OF_GUESTS: [Kind; 13] = [
     with_restart(|draw| draw.outlast_delivery()),
     survivable(|draw| draw.slow(false, true)),
     with_restart(|draw| draw.stop_with_unsent_records()),
-    with_restart(|draw| draw.after(&WRITES, Action::PauseCommand(command_pause(WITHIN_TRANSACTION)))),
+    with_restart(|draw| draw.pause_in_transaction()),
     survivable(|draw| draw.slow(true, true)),
     with_restart(|draw| draw.during_work(power_off())),
     with_restart(|draw| draw.after(&WORK, Action::PauseCommand(command_pause(BEYOND_SESSION)))),
@@ -158,6 +158,15 @@ impl Draw<'_> {
         let timers = SimDuration::from_nanos(timer_micros * 1000);
         let delays = CommandDelays::new(Some(timers), Some(SimDuration::from_millis(stall_millis)), None);
         Some(vec![steps::at(SimDuration::default(), Action::SlowCommand(delays))])
+    }
+
+    /// The pause begins before the transaction has offsets, because pending offsets would hold the successor back.
+    fn pause_in_transaction(&mut self) -> Option<Episode> {
+        let pause = Action::PauseCommand(command_pause(WITHIN_TRANSACTION));
+        match self.request(&[ApiKey::AddOffsetsToTxn]) {
+            Some((api, nth)) => Some(vec![Request(api, nth).step(pause)]),
+            None => self.after(&WRITES, pause),
+        }
     }
 
     /// The producer's retries fail until it gives up.

@@ -39,7 +39,8 @@ fn words(subject: &Subject) -> LeanSet<&'static str> {
 #[test]
 fn every_fault_of_outside_clients_and_each_passing_one_of_the_swarm_is_drawn() {
     let conversations = [(("a".into(), "b".into()), [9, 1])].into();
-    let system = System { conversations, supervised: vec!["a".into(), "b".into(), "c".into()], ..System::default() };
+    let supervised = vec!["a".into(), "b".into(), "c".into()];
+    let system = System { conversations, supervised, containers: vec!["a".into()] };
     let subject = Subject { system, ..subject(ApiKey::ALL, REPLICATED) };
 
     let drawn = words(&subject);
