@@ -58,7 +58,7 @@ fn a_new_container_keeps_only_its_volumes_and_draws_new_random_bytes() {
     let phrases = ["app gets a new container", "These keys of the Compose file are ignored: cap_add of app."];
     sees_with(&user, &run("--images shell.tar"), &[], 0, &phrases);
 
-    user.write("app.sh", &format!("{}", APP.replace("exec 3<>", "cat $STATE > /data/starts; exec 3<>")));
+    user.write("app.sh", &APP.replace("exec 3<>", "cat $STATE > /data/starts; exec 3<>"));
     sees_with(&user, &run("--images shell.tar"), &[("STATE", "/etc/starts")], 10, &["own-check"]);
     user.edit("one.toml", "replace-command", "restart-command");
     sees_with(&user, &run("--images shell.tar"), &[("STATE", "/etc/starts")], 0, &["app restarts"]);
