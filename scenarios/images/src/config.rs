@@ -25,7 +25,7 @@ pub struct Empty {}
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct HealthCheck {
-    /// It begins with `CMD`, `CMD-SHELL` or `NONE`.
+    /// The command of the health check, after a first word of `CMD`, `CMD-SHELL` or `NONE`.
     pub test: Option<Vec<String>>,
     pub interval: u64,
     pub timeout: u64,

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::io::{self, Read};
 
-/// It prints as 64 hexadecimal digits, so it is always safe as the name of a file.
+/// A SHA-256 digest. A digest prints as 64 hexadecimal digits, so it is always safe as the name of a file.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Digest([u8; 32]);
 

@@ -11,7 +11,7 @@ const MAX_MANIFESTS: usize = 10_000;
 /// The annotations that name an image. The first one is containerd's.
 const NAMES: [&str; 2] = ["io.containerd.image.name", "org.opencontainers.image.ref.name"];
 
-/// One image for one platform.
+/// The names and the files of an image in an archive, for a single platform.
 pub(crate) struct Manifest {
     /// Normalized names, and the digests of the manifest and of the indexes above it.
     pub(crate) names: Vec<String>,

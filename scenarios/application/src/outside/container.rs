@@ -29,7 +29,7 @@ pub(crate) struct Container {
     pub(crate) stop_signal: Option<String>,
     pub(crate) hostname: Option<String>,
     pub(crate) has_init: bool,
-    /// It is started again after exit code 0 too.
+    /// Whether the service is also restarted after exit code 0.
     pub(crate) restarts_always: bool,
     pub(crate) volumes: Vec<PathBuf>,
     /// A relative source counts from the folder of its member.
@@ -40,7 +40,7 @@ pub(crate) struct Container {
     pub(crate) is_of_compose: bool,
     /// `network_mode: host`
     pub(crate) is_on_host: bool,
-    /// Its file shows that it needs Kafka, so it is not started before the runs.
+    /// Whether the Compose file shows that the service needs Kafka. Such a service does not start before the runs.
     pub(crate) needs_kafka: bool,
     pub(crate) resolved: Option<Resolved>,
 }

@@ -33,7 +33,7 @@ pub struct Member {
     pub role: Role,
     pub(crate) command: Vec<String>,
     pub(crate) setup: Option<Vec<String>>,
-    /// It is ready once it listens there.
+    /// The port on which the service listens when it is ready.
     pub(crate) port: Option<u16>,
     /// The ports on the loopback interfaces of other hosts that lead to it, each with its own port.
     pub(crate) published: Vec<(u16, u16)>,

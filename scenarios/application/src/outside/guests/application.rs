@@ -57,7 +57,7 @@ pub struct ContainerFlags {
 /// What a Compose file describes besides its services.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Compose {
-    /// Its brokers, as a file for `--config`.
+    /// The brokers of the Compose file, as a file for `--config`.
     #[serde(skip)]
     pub cluster: Option<String>,
     /// The topics that its brokers and jobs create, with their partitions.

@@ -92,7 +92,7 @@ pub(super) struct Process {
     pub(super) agent: AgentLink,
     pub(super) machine: scenarios_machine::Machine,
     pub(super) root: Option<Arc<Root>>,
-    /// It is a new container, which has only the volumes of the last one.
+    /// Whether the process starts in a new container, which keeps only the volumes of the previous container.
     pub(super) is_new: bool,
 }
 

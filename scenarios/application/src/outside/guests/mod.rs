@@ -112,7 +112,7 @@ struct Instance {
     /// The files of its container.
     root: Option<Arc<scenarios_images::Root>>,
     has_started: bool,
-    /// Its next start is a new container.
+    /// Whether the next process of the instance starts in a new container.
     is_replaced: bool,
     /// Of its process, while it has one.
     signals: Option<Signals>,

@@ -41,7 +41,7 @@ pub(super) struct Way {
 enum Fate {
     Arrives,
     Waits,
-    /// Its first half arrives, and the rest waits.
+    /// The first half of the message arrives, and the rest waits.
     IsSplit,
     /// This many of its bytes arrive before the connection ends.
     Breaks(ConnectionEnd, usize),

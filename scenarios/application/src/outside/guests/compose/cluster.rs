@@ -17,7 +17,7 @@ const CONSOLES: &str = "kafka-ui kafdrop akhq console kowl cp-enterprise-control
 pub(super) enum Part {
     Broker,
     ZooKeeper,
-    /// It runs the tools in the image of a broker, mostly to create topics.
+    /// A service that runs the tools in the image of a broker, mostly to create topics.
     Job,
     /// A user interface for people.
     Console,

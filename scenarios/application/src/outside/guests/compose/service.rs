@@ -66,7 +66,7 @@ pub(super) fn check(service: &Value) -> Result<(), String> {
     Err(why)
 }
 
-/// One entry of `volumes`.
+/// A volume or a bind mount, as an entry of a service's `volumes` describes it.
 pub(super) struct Mount {
     /// Empty for an anonymous volume.
     pub(super) source: String,
