@@ -1,8 +1,10 @@
-"""What `.ci/run all` remembers, with two stages in a repository of their own."""
+"""What `.ci/run all` remembers, with two stages in a repository of their own, and how a stage counts a skipped test."""
 
 import subprocess
+import sys
 
 import pytest
+from strict import FORBIDS_SKIPS
 from trials import ROOT
 
 # The stage `flaky` fails while its file exists.
@@ -79,3 +81,12 @@ def test_changed_files_neither_use_nor_make_a_memory(project):
     assert "not all of one commit" in project.check(0, ["edits"])
     (project.folder / "edited").unlink()
     assert "ran edits" in project.check(0, ["edits"])
+
+
+@pytest.mark.parametrize(("body", "fails"), [("pass", False), ("pytest.skip('Java is missing')", FORBIDS_SKIPS)])
+def test_a_skipped_test_fails_on_the_fully_supported_platform(tmp_path, body, fails):
+    file = tmp_path / "test_subject.py"
+    file.write_text(f"import pytest\ndef test_subject():\n    {body}\n")
+    command = [sys.executable, "-B", "-m", "pytest", "-c", ROOT / ".ci/pytest.ini", file]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (done.returncode, "a test was skipped" in done.stdout) == (int(fails), fails), done.stdout + done.stderr
