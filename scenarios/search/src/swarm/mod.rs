@@ -13,9 +13,10 @@
 //! # The work budget
 //!
 //! `max-work` counts the steps of simulated tasks and the files that the checker decodes, so the budget is the same on
-//! every machine. It is five times as large with the user's settings, and ten times as large on Apache Kafka. Faults
-//! and traffic end at three quarters of the budget, which leaves enough for the final reads to detect a lost record. A
-//! campaign is inconclusive if over 1 % of its runs are cut short, because a spinning node would look the same.
+//! every machine. The budget is three times as large for a scenario of over a minute, five times as large with the
+//! user's settings, and ten times as large on Apache Kafka. Faults and traffic end at three quarters of the budget,
+//! which leaves enough for the final reads to detect a lost record. A campaign is inconclusive if over 1 % of its runs
+//! are cut short, because a spinning node would look the same.
 //!
 //! # Extended deadlines
 //!
@@ -72,6 +73,8 @@ pub(crate) const VARIANT: &str = "variant";
 const CALM_CHANCE: u64 = 15;
 /// The work budget of a generated scenario. A typical scenario takes about 19,000 steps.
 const MAX_WORK: u64 = 300_000;
+/// The work budget of a generated scenario of over a minute, whose ordinary traffic can use up [`MAX_WORK`].
+const LONG_WORK: u64 = 3 * MAX_WORK;
 /// The distance between the corners of two turns: a prime, so that they reach all, and neighbors have other themes.
 const STRIDE: usize = 1009;
 
@@ -142,6 +145,9 @@ fn draw_with(seed: u64, theme: Option<&'static Theme>, corner: Option<&Corner>) 
 
     scenario.disk.model = dice("disk model").of([DiskModel::Torn, DiskModel::Ordered]);
     expect(&mut scenario, if safety.allows_losses() { Allowed::Counted } else { Allowed::StaleReads });
+    if scenario.run.duration > SimDuration::from_secs(60) {
+        scenario.run.max_work = Some(LONG_WORK);
+    }
     lasting::add(&mut scenario, &mut dice("lasting"));
     scenario
 }

@@ -154,6 +154,14 @@ fn variants_of_variants_are_valid_files_within_the_safety_of_their_draw() {
     }
 }
 
+/// A healthy cluster with many workloads takes up to 5,000 steps per second.
+#[test]
+fn each_draw_of_up_to_two_minutes_has_the_budget_for_its_duration() {
+    for draw in DRAWS.iter().filter(|draw| !cluster::is_long(draw)) {
+        assert!(draw.run.max_work >= Some(5_000 * draw.run.duration.0.as_secs()), "{}", draw.to_toml());
+    }
+}
+
 /// Idle nodes, and the records of an idle controller, cost more than the clients do.
 #[test]
 fn most_draws_are_light() {
