@@ -67,6 +67,10 @@ impl Replica {
     /// Node `id` among voters 1 to `voters`, started from this disk.
     fn of(voters: i32, id: i32, state: ElectionState, log: LogView) -> (Replica, Vec<Output>) {
         let set = VoterSet::new((1..=voters).map(|id| (n(id), Some(Uuid(id as u128))))).expect("voters");
+        Replica::among(set, id, state, log)
+    }
+
+    fn among(set: VoterSet, id: i32, state: ElectionState, log: LogView) -> (Replica, Vec<Output>) {
         let config = RaftConfig::new(n(id), Uuid(id as u128), set);
         let restored = Restored { quorum_state: state, log, high_watermark: Offset::ZERO };
         let raft = Raft::new(config, restored, ChaCha8Rng::seed_from_u64(id as u64), MonoTime(0));
@@ -85,14 +89,18 @@ impl Replica {
 
     /// Leader of epoch 1 among three: LeaderChange at 0, nothing flushed, nothing fetched.
     fn leader() -> Replica {
-        let mut replica = Replica::new(3, 1, ElectionState::default(), "");
-        replica.stand();
-        replica.persisted();
-        let ballots = replica.asked(2);
-        replica.respond(2, ballots, vote(true, None, 1));
-        assert_eq!(replica.raft.role(), RaftRole::Leader);
-        replica.persisted();
-        replica
+        Replica::new(3, 1, ElectionState::default(), "").elected()
+    }
+
+    /// Wins epoch 1 with the vote of node 2.
+    fn elected(mut self) -> Replica {
+        self.stand();
+        self.persisted();
+        let ballots = self.asked(2);
+        self.respond(2, ballots, vote(true, None, 1));
+        assert_eq!(self.raft.role(), RaftRole::Leader);
+        self.persisted();
+        self
     }
 
     /// Node 1 of three, following node 2 in `epoch`. Its first fetch has been sent.

@@ -14,6 +14,9 @@
 //! A late request can show a log as it was before the former disk helped it to grow. So a length counts only from a later epoch
 //! than that voter had when it answered the introduction, which costs one more election.
 //!
+//! A late fetch of the former disk must not count as an acknowledgement of the new disk, so a leader that gets
+//! such a fetch resigns.
+//!
 //! None of this is needed once the log has the voters with their disks (`voter_changes.rs`).
 
 use super::follower::FetchState;

@@ -56,6 +56,8 @@ struct VoterProgress {
     contact: Option<MonoTime>,
     /// The directory id in that fetch.
     disk: Option<DirectoryId>,
+    /// The voter has fetched with two directory ids in this epoch.
+    has_changed_disk: bool,
     begin: Begin,
 }
 
@@ -101,6 +103,13 @@ impl Progress {
     }
 }
 
+impl VoterProgress {
+    /// Whether `key` names another disk than the voter's last fetch did.
+    fn has_other_disk(&self, key: ReplicaKey) -> bool {
+        self.disk.zip(key.directory).is_some_and(|(last, next)| last != next)
+    }
+}
+
 impl Leader {
     fn new(config: &RaftConfig, now: MonoTime, epoch_start: Offset, high_watermark: Offset) -> Self {
         let voter = |key: ReplicaKey| VoterProgress {
@@ -108,6 +117,7 @@ impl Leader {
             progress: Progress::default(),
             contact: None,
             disk: None,
+            has_changed_disk: false,
             begin: Begin::Due { at: now, failures: 0 },
         };
         let others = config.voters.keys().filter(|key| key.id != config.node);
@@ -127,7 +137,14 @@ impl Leader {
         for key in config.voters.keys().filter(|key| key.id != config.node) {
             let progress = self.observers.remove(&key).unwrap_or_default();
             let begin = Begin::Due { at: now, failures: 0 };
-            let new = VoterProgress { key, progress, contact: Some(now), disk: key.directory, begin };
+            let new = VoterProgress {
+                key,
+                progress,
+                contact: Some(now),
+                disk: key.directory,
+                has_changed_disk: false,
+                begin,
+            };
             self.voters.entry(key.id).or_insert(new).key = key;
         }
     }
@@ -317,6 +334,9 @@ impl Raft {
 
     pub(super) fn on_fetch(&mut self, now: MonoTime, id: RequestId, request: &FetchRequest, out: &mut Vec<Output>) {
         let epoch = self.state.epoch();
+        if request.epoch == epoch && self.may_be_from_former_disk(request) {
+            self.resign(now, out);
+        }
         let refusal = if request.epoch < epoch {
             Some(ErrorCode::FencedLeaderEpoch)
         } else if request.epoch > epoch {
@@ -349,12 +369,24 @@ impl Raft {
         }
     }
 
+    /// A late fetch from a voter's former disk would acknowledge records that the new disk lacks. Directory ids have no
+    /// order, so the leader accepts one change of a voter's id, to an empty log. After any other change, only a new
+    /// epoch can fence the former disk.
+    fn may_be_from_former_disk(&self, request: &FetchRequest) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
+        let Some(key) = request.replica.filter(|key| self.config.voters.contains(*key)) else { return false };
+        leader.voters.get(&key.id).is_some_and(|voter| {
+            voter.has_other_disk(key) && (voter.has_changed_disk || request.fetch_offset > Offset::ZERO)
+        })
+    }
+
     /// Records that a voter is alive and follows this leader, even if its log differs.
     fn note_contact(&mut self, now: MonoTime, request: &FetchRequest) {
         let quiet = self.config.fetch_timeout / 2;
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(key) = request.replica.filter(|key| self.config.voters.contains(*key)) else { return };
         if let Some(voter) = leader.voters.get_mut(&key.id) {
+            voter.has_changed_disk |= voter.has_other_disk(key);
             (voter.contact, voter.disk) = (Some(now), key.directory);
             if let Begin::Due { .. } = voter.begin {
                 voter.begin = Begin::Due { at: now + quiet, failures: 0 };

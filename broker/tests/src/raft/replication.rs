@@ -24,6 +24,33 @@ fn only_flushed_records_count_on_the_leader_and_on_followers() {
 }
 
 #[test]
+fn a_leader_resigns_at_a_fetch_that_may_be_from_a_former_disk() {
+    // The disk and the offset of each fetch of node 2, and whether the last fetch commits the records.
+    let cases: [(&[(u128, i64)], bool); 4] = [
+        (&[(1, 0), (2, 0), (2, 4)], true),
+        (&[(1, 0), (2, 0), (1, 4)], false),
+        (&[(2, 0), (1, 4)], false),
+        (&[(1, 0), (2, 0), (1, 0), (1, 4)], false),
+    ];
+    for (fetches, commits) in cases {
+        let voters = VoterSet::of_ids([1, 2, 3].map(n)).expect("voters");
+        let mut leader = Replica::among(voters, 1, ElectionState::default(), log("")).0.elected();
+        leader.flushed();
+        leader.propose(1, 3);
+        leader.flushed();
+
+        let mut out = Vec::new();
+        for &(disk, offset) in fetches {
+            let Request::Fetch(request) = fetch(2, 1, end(offset, i32::from(offset > 0))) else { unreachable!() };
+            let replica = Some(ReplicaKey { id: n(2), directory: Some(Uuid(disk)) });
+            out.extend(leader.ask(Request::Fetch(FetchRequest { replica, ..request })));
+        }
+        assert_eq!(high_watermarks(&out) == [4], commits, "{fetches:?}");
+        assert_eq!(out.contains(&Output::LostLeadership { epoch: e(1) }), !commits, "{fetches:?}");
+    }
+}
+
+#[test]
 fn records_of_older_epochs_are_committed_only_with_one_of_the_leaders_own() {
     let mut leader = Replica::new(3, 1, file(4, None, None), "e2:0..10");
     leader.stand();

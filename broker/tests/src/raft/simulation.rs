@@ -778,6 +778,12 @@ fn a_late_request_does_not_hide_a_long_log_from_a_replaced_voter() {
     }
 }
 
+/// The fetch arrives after the new disk has rejoined, and acknowledges a record that only the leader has.
+#[test]
+fn a_late_fetch_of_a_former_disk_commits_nothing() {
+    World::new(179_909_018_409_804, Disk::Replaced { is_tracked: true }).run().unwrap();
+}
+
 #[test]
 fn a_request_with_the_last_epoch_does_not_end_all_elections() {
     let mut world = (0..).map(|seed| World::new(seed, Disk::Honest)).find(|world| world.voters == 3).unwrap();
