@@ -124,7 +124,7 @@ def test_a_short_hunt_finds_what_needs_traffic_and_its_line_repeats_the_run(fold
     code, found, _ = hunt(folder, flags, habits)
     assert (code, [failure["check"] for failure in found["failures"]]) == (10, ["copies-complete"]), found["failures"]
     witness = found["failures"][0]["witness"]
-    assert phrase in f"{witness['why']} {witness['faults']}" and "--rate" in witness["reproduce"], witness
+    assert phrase in f"{witness['why']} {witness.get('faults', '')}" and "--rate" in witness["reproduce"], witness
 
     code, again, _ = trial(folder, *shlex.split(witness["reproduce"])[1:])
     assert (code, again["fingerprint"]) == (10, witness["fingerprint"])
