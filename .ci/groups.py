@@ -291,6 +291,10 @@ def rebalances(cluster, admin, groups, coordinator, orders):
         bookmarks_are_kept()
 
     def described():
+        # The tool prints no lag for a partition before its first commit, and clients commit only every five seconds.
+        names = [group.name for group in groups]
+        until(30, "each group has committed an offset of each partition",
+              becomes([], lambda: [name for name in names if len(admin.committed(name)) < PARTITIONS]))
         output = java("consumer-groups", "--bootstrap-server", cluster.bootstrap, "--describe", "--all-groups")
         rows = [line.split() for line in output.splitlines() if f" {TOPIC} " in line]
         for group in groups:
