@@ -187,6 +187,8 @@ struct World {
     consumed: BTreeMap<Offset, u32>,
     topic: TopicConfig,
     calm: bool,
+    /// Whether a start rewrites the epoch checkpoint without the epochs that it drops, as the broker's driver does.
+    rewrites_epochs: bool,
     seen: Seen,
 }
 
@@ -248,6 +250,7 @@ impl World {
             consumed: BTreeMap::new(),
             topic,
             calm: false,
+            rewrites_epochs: true,
             seen: Seen::default(),
         };
         for node in 0..NODES {
@@ -784,6 +787,9 @@ impl World {
         state.seen = latest - 1;
         state.replica = Replica::new(config(node), found, now);
         state.replica.check_invariants();
+        if self.rewrites_epochs {
+            state.epochs = state.replica.log().epochs().entries().to_vec();
+        }
     }
 
     // ---- verdicts
@@ -877,6 +883,20 @@ fn a_loss_is_found_if_a_higher_minimum_leaves_proposals_valid() {
         world.metadata.revived_epochs = Some(BTreeSet::new());
         run(world);
     }
+}
+
+/// A leader writes no record in its epoch, restarts, fetches records of an earlier epoch, restarts, and leads again.
+const EMPTY_EPOCH_SEED: u64 = 179_909_711_205_388;
+
+#[test]
+fn an_epoch_without_records_does_not_return_after_a_second_restart() {
+    run(World::new(EMPTY_EPOCH_SEED));
+}
+
+#[test]
+#[should_panic(expected = "the ISR is not full")]
+fn followers_never_catch_up_if_a_dropped_epoch_stays_in_the_checkpoint() {
+    run(World { rewrites_epochs: false, ..World::new(EMPTY_EPOCH_SEED) });
 }
 
 #[test]
