@@ -26,8 +26,10 @@ LISTED = {
     "the parent of the first process is outside the guest": "test_get_and_set_scheduler_and_param",
     "other commands of fcntl are refused": "test_fcntl_64_bit",
     "a listener of TCP ignores its backlog": "test_sock_client_connect_racing",
+    "a thread is preempted only after 3 s, and a fast CPU ends the loop sooner": "test_can_interrupt_tight_loops",
 }
-IPV6 = re.compile("ipv6|udp6|udplite6|dual.?stack", re.IGNORECASE)
+# Whether the tests of these protocols pass natively depends on the machine's kernel.
+ABSENT = re.compile("ipv6|udp6|udplite|dual.?stack", re.IGNORECASE)
 
 
 def outcomes(output):
@@ -55,8 +57,8 @@ def test_the_tests_of_cpython_pass_as_a_guest_unless_the_manual_says_why_not():
     with ThreadPoolExecutor(4) as pool:
         results = list(pool.map(run_module, MODULES))
     passed = {name: guest.get(name, "no outcome") for native, guest in results for name, how in native.items() if how == "passed"}
-    only_natively = {name: how for name, how in passed.items() if how != "passed" and not IPV6.search(name + how)}
-    print(f"{len(only_natively)} of {len(passed)} tests pass only natively, apart from IPv6")
+    only_natively = {name: how for name, how in passed.items() if how != "passed" and not ABSENT.search(name + how)}
+    print(f"{len(only_natively)} of {len(passed)} tests pass only natively, apart from IPv6 and UDP-Lite")
 
     unlisted = [f"{name}: {how}" for name, how in only_natively.items() if not any(re.search(one, name) for one in LISTED.values())]
     assert not unlisted, "\n".join(unlisted)
