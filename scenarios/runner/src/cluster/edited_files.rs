@@ -74,6 +74,13 @@ impl Inner {
         {
             judge.damaged_batch_removed(node, log.partition, log.log_end);
         }
+        // A client can get a storage error before the next report of the conditions names this node.
+        if matches!(fact, Observation::DirectoryOffline(_))
+            && edit.log.is_none()
+            && let Some(judge) = &mut self.judge
+        {
+            judge.disk_disturbed(node);
+        }
         let is_of_partition =
             fact.partition().is_some_and(|id| id != TopicIdPartition::METADATA && edit.log == Some(id));
         if is_of_partition && matches!(fact, Observation::LogLoaded(_) | Observation::ReplicaRemoved(_)) {
