@@ -74,7 +74,7 @@ impl Inner {
         {
             judge.damaged_batch_removed(node, log.partition, log.log_end);
         }
-        // A client can get a storage error before the next report of the conditions names this node.
+        // The checker must know of the damaged file at once, because clients can now get storage errors.
         if matches!(fact, Observation::DirectoryOffline(_))
             && edit.log.is_none()
             && let Some(judge) = &mut self.judge
