@@ -235,6 +235,16 @@ impl LogDir {
         Ok(path)
     }
 
+    /// Writes the same bytes into a `partition.metadata` that may not be durable. If its sync failed in an earlier
+    /// process, the page cache has marked the bytes as clean, and another sync would not write them.
+    pub(crate) async fn rewrite_partition_metadata(&self, partition: &TopicPartition) -> Result<(), StorageError> {
+        let disk = self.env.disk();
+        let path = self.partition_path(partition).join(PARTITION_METADATA);
+        let Some(bytes) = super::read_whole(disk, &path).await? else { return Ok(()) };
+        let file = disk.open(&path, OpenMode::Write).await.doing("open", &path)?;
+        file.write_at(0, bytes).await.doing("write", &path)
+    }
+
     /// Makes a new partition durable.
     pub async fn sync_partition(&self, partition: &TopicPartition) -> Result<(), StorageError> {
         let disk = self.env.disk();

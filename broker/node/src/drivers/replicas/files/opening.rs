@@ -131,7 +131,8 @@ impl Tools {
                 remove_durably(disk, &mark).await?;
             }
         }
-        let is_listed = kept.is_some() && found.as_ref().is_some_and(|found| found.is_listed);
+        let is_kept = kept.is_some();
+        let is_listed = is_kept && found.as_ref().is_some_and(|found| found.is_listed);
         let (hosted, fact) = match kept {
             Some(kept) => kept,
             None => self.create(partition, &name, found).await?,
@@ -141,6 +142,9 @@ impl Tools {
         if !is_listed {
             // The replica goes on. Its records cannot become durable before the directory, because a flush is a later job.
             let _place = self.syncing.acquire().await;
+            if is_kept {
+                self.dir.rewrite_partition_metadata(&name).await?;
+            }
             self.dir.sync_partition(&name).await?;
             self.checkpoints.write_later(recovery_point(Offset::ZERO)).await;
         }
