@@ -517,7 +517,7 @@ checks! {
         "A follower truncates its log only where it differs from its leader's, and a voter never truncates below its own high watermark.",
         "KIP-101, KIP-279, KIP-320; KIP-595";
     RECOVERED_LOG = WhiteBox(FilesAndMessages) "recovered-log",
-        "A broker lost records in a restart",
+        "A broker did not recover its log correctly",
         "When a log is opened, its start, high watermark and end are in order, and records are missing only if the node lost data.",
         "log recovery; KIP-966";
     ISR_PROPOSAL = WhiteBox(Memory) "isr-proposal",
