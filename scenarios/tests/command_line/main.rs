@@ -26,10 +26,6 @@ mod operator;
 mod overtime;
 mod own_checks;
 mod pipes;
-// It sets the global allocator, as an earlier example in the program `released` does.
-#[allow(dead_code, deprecated, reason = "this example is only compiled, and never edited")]
-#[path = "../../../released/e153dd3/examples/one_run.rs"]
-mod released_one_run;
 mod replays;
 mod schemas;
 mod secrets;

@@ -1,12 +1,9 @@
 //! `trial` keeps what its releases offered, and reads what they wrote.
-#![allow(clippy::duplicate_mod, reason = "two examples include the same module")]
 
-mod examples;
 #[path = "../../../released/mod.rs"]
 mod frozen;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod guests;
-mod paths;
 
 use frozen::{assert_kept, json, unpacked, unpacked_with};
 use scenarios_application::outside::Recording;

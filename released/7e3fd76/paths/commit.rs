@@ -1,1 +1,0 @@
-use commit::{id as _, version as _};

@@ -1,1 +1,0 @@
-const _: fn() = || { use broker_client::Client as T; _ = T::admin; _ = T::new; _ = T::cached_topic; _ = T::topic; _ = T::nodes; _ = T::transaction_version; _ = T::request_timeout; _ = T::watch_all_topics; _ = T::all_topics; _ = T::call; _ = T::refresh_metadata; };

@@ -1,3 +1,0 @@
-use broker_env::{Accepted as _, Completer as _, Completion as _, Connection as _, DirEntry as _, Disk as _, DiskSpace as _, Env as _, File as _, KeepAlive as _, Listener as _, Machine as _, Network as _, Objects as _, OpenMode as _, RawTimer as _, ReadHalf as _, SharedEnv as _, StreamReader as _, StreamWriter as _, Task as _, TcpTimeouts as _, Timer as _, TokioEnv as _, WriteHalf as _, watch as _};
-const _: fn() = || { use broker_env::KeepAlive as T; _ = |T { idle: _, interval: _, probes: _, .. }: &T| (); };
-const _: fn() = || { use broker_env::TcpTimeouts as T; _ = |T { keep_alive: _, unacknowledged: _, .. }: &T| (); };

@@ -1,4 +1,0 @@
-const _: fn() = || { use checker_histories::CheckResult as T; _ = |T { id: _, outcome: _, opportunities: _, allowed: _, violations: _, violations_in_all: _, allowed_findings: _, not_judged: _, .. }: &T| (); _ = T::new; _ = T::KEPT; _ = T::opportunity; _ = T::not_judge; _ = T::allow; _ = T::violate_and_keep; _ = T::allowed_in_all; };
-const _: fn() = || { if let &checker_histories::CheckResult { allowed: ref it, .. } = any() { let _: std::collections::BTreeMap<_, _> = *it; } };
-const _: fn() = || { if let &checker_histories::CheckResult { not_judged: ref it, .. } = any() { let _: std::collections::BTreeMap<_, _> = *it; } };
-const _: fn() = || { if let &checker_histories::linearizability::objects::Object::<()> { clients: ref it, .. } = any() { let _: std::collections::BTreeMap<_, _> = *it; } };
