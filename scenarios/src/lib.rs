@@ -17,9 +17,10 @@ pub mod bench {
 /// A cluster in a simulated world.
 pub mod cluster {
     pub use scenarios_runner::cluster::{
-        Cluster, DATA, OBSERVATION, PartitionView, Shared, View, bootstrap, controllers_agree, decode, encode,
-        end_state, metadata_ends, node_name,
+        Cluster, OBSERVATION, PartitionView, Shared, View, bootstrap, controllers_agree, decode, encode, end_state,
+        metadata_ends,
     };
+    pub use scenarios_runner::node_names::{DATA, node_name};
 
     pub mod core {
         pub use scenarios_runner::cluster::core::draw;

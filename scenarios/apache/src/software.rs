@@ -173,7 +173,7 @@ impl NodeSoftware for ApacheNodes {
         logs.branches = std::mem::take(&mut self.output().branches).into_iter().collect();
         logs.sides = std::mem::take(&mut self.output().sides).into_iter().collect();
         report.timeline.application.extend(logs.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
-        let remarks = logs.remarks(scenarios_runner::cluster::node_name);
+        let remarks = logs.remarks(scenarios_runner::node_names::node_name);
         report.timeline.application.extend(remarks);
         if self.kafka.agent.is_none() {
             let text =

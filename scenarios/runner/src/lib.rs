@@ -11,6 +11,7 @@ pub mod cures;
 pub mod faults;
 pub mod logs;
 pub mod nemesis;
+pub mod node_names;
 pub mod partition_rules;
 pub mod planted_bugs;
 pub mod recorder;

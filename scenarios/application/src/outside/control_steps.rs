@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 pub(super) fn started(faults: &Faults<'_>, before: usize) -> Value {
     let lines = faults.since(before).into_iter().map(|fault| {
-        let nodes: Vec<String> = fault.nodes.into_iter().map(scenarios_runner::cluster::node_name).collect();
+        let nodes: Vec<String> = fault.nodes.into_iter().map(scenarios_runner::node_names::node_name).collect();
         json!({ "kind": fault.kind, "target": fault.target, "nodes": nodes })
     });
     json!({ "started": lines.collect::<Vec<_>>() })

@@ -14,7 +14,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use scenarios_file::EventKind;
 use scenarios_runner::cluster::events::Happened;
 use scenarios_runner::cluster::mailbox::{Interference, OUTSIDE_PORT};
-use scenarios_runner::cluster::node_name;
+use scenarios_runner::node_names::node_name;
 use scenarios_runner::recorder::wire::{Origin, Pending};
 use scenarios_runner::workload::{RequestWatcher, Scene};
 use sim::{HostId, SimTime, World};

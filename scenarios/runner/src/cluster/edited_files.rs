@@ -1,6 +1,7 @@
 //! Changes one file or folder of a stopped node, and keeps a copy for the operator.
 
-use super::{Cluster, DATA, Inner};
+use super::{Cluster, Inner};
+use crate::node_names::DATA;
 use crate::recorder::moment;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};

@@ -1,6 +1,6 @@
 //! What went wrong inside the nodes: exits, failed directories, dead threads and exceptions. The run judges them at its end.
 
-use super::log_dir;
+use crate::node_names::log_dir;
 use crate::recorder::START;
 use broker_types::NodeId;
 use sim::{HostId, SimTime, World};
@@ -75,7 +75,7 @@ impl Failure {
     /// `broker-1 exited with code 1`.
     #[doc(hidden)]
     pub fn phrase(&self) -> String {
-        let node = super::node_name(self.situation.node);
+        let node = crate::node_names::node_name(self.situation.node);
         match &self.kind {
             Kind::Exception => format!("{node} logged {}", self.group()),
             Kind::Directory(path) => format!("{node} gave up its log directory {path}"),

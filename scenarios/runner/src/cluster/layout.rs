@@ -1,6 +1,7 @@
 //! The names in a cluster, by which a known bug is tied to its symptoms.
 
-use super::{View, node_name};
+use super::View;
+use crate::node_names::node_name;
 use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, TopicName};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,6 @@
 //! Which part of the metadata log is safe on the disk of each voter.
 
-use super::METADATA_FOLDER;
+use crate::node_names::METADATA_FOLDER;
 use broker_types::lean::LeanMap;
 use broker_types::observation::Appended;
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};

@@ -49,6 +49,7 @@ pub use software::{Behavior, NodeSoftware, NodeStart};
 pub use traffic::scenery;
 pub use view::{PartitionView, View};
 
+use crate::node_names::{DATA, METADATA_FOLDER, log_dir, node_name};
 use broker_node::{Config, MetadataView};
 use broker_types::lean::{LeanCollect, LeanMap, LeanSet};
 use broker_types::observation::{Decided, HighWatermark, ReplicaState, SnapshotLoaded, SnapshotWritten};
@@ -65,16 +66,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 use tokio::sync::oneshot;
 
-/// The first log directory of every node, each on its own disk.
-pub const DATA: &str = "/data";
-const METADATA_FOLDER: &str = "/data/__cluster_metadata-0/";
 const BROKER_PORT: u16 = 9092;
 const CONTROLLER_PORT: u16 = 9093;
-
-/// The path of a log directory, from 1.
-pub fn log_dir(number: u32) -> String {
-    if number == 1 { DATA.to_owned() } else { format!("{DATA}{number}") }
-}
 
 /// The state that nodes, clients and runner share. They all run on one thread.
 pub struct Shared {
@@ -477,12 +470,6 @@ pub struct Cluster {
     /// `None` if the nodes report their facts themselves.
     #[doc(hidden)]
     pub inbox: Option<derived::Inbox>,
-}
-
-/// The name of a node and its host: `broker-1`, `controller-1`.
-#[must_use]
-pub fn node_name(node: NodeId) -> String {
-    if node.0 > 100 { format!("controller-{}", node.0 - 100) } else { format!("broker-{node}") }
 }
 
 impl Cluster {

@@ -1,6 +1,7 @@
 //! What an operator has changed in the settings of one node.
 
-use super::{BROKER_PORT, CONTROLLER_PORT, node_name, security};
+use super::{BROKER_PORT, CONTROLLER_PORT, security};
+use crate::node_names::node_name;
 use broker_types::NodeId;
 use scenarios_file::{Action, NodeChange, Scenario};
 use std::collections::BTreeMap;

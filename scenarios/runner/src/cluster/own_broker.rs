@@ -2,7 +2,8 @@
 
 use super::failures::{Explanation, Failure, Kind};
 use super::software::{Behavior, NodeSoftware, NodeStart};
-use super::{derived, node_name, node_settings, security};
+use super::{derived, node_settings, security};
+use crate::node_names::node_name;
 use broker_env::Task;
 use broker_node::{Broker, Config};
 use broker_types::{NodeId, Observer, Silent};

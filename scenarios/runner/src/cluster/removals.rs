@@ -1,7 +1,7 @@
 //! Reads the files of a node at the moment in which it removes records or reports a snapshot, and passes them to the judge.
 
-use super::METADATA_FOLDER;
 use super::replica_files::named;
+use crate::node_names::METADATA_FOLDER;
 use broker_core::metadata::MetadataImage;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, Offset, OffsetAndEpoch};

@@ -1,8 +1,8 @@
 //! Reads what a restart of a running node would read, for the judge.
 
-use super::METADATA_FOLDER;
 use super::checkpoints::Checkpoints;
 use super::replica_files::{epoch_starts, named, read_replica};
+use crate::node_names::METADATA_FOLDER;
 use broker_types::{LeaderEpoch, NodeId, Offset};
 use checker::StoredReplica;
 use sim::{HostId, World};

@@ -1,6 +1,6 @@
 //! Notices a node that asks the controller for the same change without end.
 
-use super::node_name;
+use crate::node_names::node_name;
 use broker_types::NodeId;
 use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;

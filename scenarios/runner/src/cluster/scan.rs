@@ -1,7 +1,8 @@
 //! The state of the cluster at the end of a run: what its nodes report, and what is on their disks.
 
+use super::Cluster;
 use super::replica_files::{add_preallocated_indexes, cleaned, named, read_replica};
-use super::{Cluster, METADATA_FOLDER};
+use crate::node_names::METADATA_FOLDER;
 use broker_types::lean::{LeanCollect, LeanMap};
 use broker_types::{NodeId, Offset, TopicIdPartition};
 use checker::{BrokerEnd, Canary, ControllerEnd, Convergence, EndState, ImageEnd, PartitionEnd, Registration};
@@ -96,7 +97,9 @@ impl Cluster {
     pub(crate) fn unsettled_node(&self) -> Option<(NodeId, String)> {
         let lacks = |node: &NodeId| self.shared.with(|inner| inner.registered_controllers.get(node) == Some(&false));
         match self.voters.iter().copied().find(|node| is_up(self, *node) && lacks(node)) {
-            Some(node) => Some((node, format!("{} did not register as a controller again", super::node_name(node)))),
+            Some(node) => {
+                Some((node, format!("{} did not register as a controller again", crate::node_names::node_name(node))))
+            }
             None => self.shared.with(|inner| inner.retries.ongoing(self.world.now())),
         }
     }

@@ -176,7 +176,7 @@ impl NodeStart {
     pub fn probe_reported(&self, line: String) {
         if let Some(inbox) = &self.inbox {
             let snapshot = |folder: &str| {
-                let directories = (1..=self.scenario.cluster.log_dirs).map(super::log_dir);
+                let directories = (1..=self.scenario.cluster.log_dirs).map(crate::node_names::log_dir);
                 let paths = directories.map(|directory| format!("{directory}/{folder}/"));
                 paths.map(|path| self.world.files_snapshot(self.host(), &path, &|name| name.contains(".log"))).collect()
             };

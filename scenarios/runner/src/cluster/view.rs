@@ -175,7 +175,7 @@ impl View {
     /// The path of a replica's files, with a slash at the end.
     #[doc(hidden)]
     pub fn folder(&self, node: NodeId, partition: TopicIdPartition) -> String {
-        format!("{}/{}/", super::log_dir(self.directory(node, partition)), self.partition_name(partition))
+        format!("{}/{}/", crate::node_names::log_dir(self.directory(node, partition)), self.partition_name(partition))
     }
 
     /// A partition by the name of its topic.

@@ -1,6 +1,7 @@
 //! Replaces the disk of one log directory by an empty one.
 
-use super::{Cluster, log_dir};
+use super::Cluster;
+use crate::node_names::log_dir;
 use crate::recorder::moment;
 use broker_types::{NodeId, TopicIdPartition};
 use checker::LossKind;

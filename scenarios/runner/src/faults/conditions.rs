@@ -96,7 +96,7 @@ impl Faults<'_> {
                 && let Some(node) = node(*host)
             {
                 let number =
-                    |path: &std::path::Path| (1..=256).find(|number| *path == *crate::cluster::log_dir(*number));
+                    |path: &std::path::Path| (1..=256).find(|number| *path == *crate::node_names::log_dir(*number));
                 conditions.bad_disks.insert((
                     node,
                     if let DiskFault::Within { directory, .. } = fault { number(directory) } else { None },

@@ -14,10 +14,11 @@ mod upgrades;
 
 pub(crate) use operations::new_topic;
 
+use crate::cluster::Cluster;
 use crate::cluster::members::Members;
 use crate::cluster::requests::{self, Message};
-use crate::cluster::{Cluster, log_dir, node_name};
 use crate::nemesis::{Origin, Schedule, ScheduledStep};
+use crate::node_names::{log_dir, node_name};
 use crate::workload::Scene;
 use broker_env::SharedEnv;
 use broker_types::NodeId;

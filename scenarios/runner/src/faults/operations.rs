@@ -10,7 +10,8 @@ pub(super) use brokers::Departures;
 
 use super::targets::describe;
 use super::{Due, Faults, Fired};
-use crate::cluster::{PartitionView, Shared, log_dir, node_name};
+use crate::cluster::{PartitionView, Shared};
+use crate::node_names::{log_dir, node_name};
 use crate::recorder::Recorder;
 use broker_client::{Admin, Client, ClientConfig, ClientError, NewTopic};
 use broker_env::SharedEnv;

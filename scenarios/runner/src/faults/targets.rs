@@ -1,7 +1,8 @@
 //! Finds the nodes that a target means at this moment.
 
 use super::Faults;
-use crate::cluster::{PartitionView, node_name};
+use crate::cluster::PartitionView;
+use crate::node_names::node_name;
 use broker_types::lean::LeanSort;
 use broker_types::{CoordinatorKind, NodeId, TopicPartition};
 use rand_core::Rng;

@@ -3,7 +3,7 @@
 //! Each task begins when the one before it has ended, so a late step delays the later ones.
 
 use super::{Due, ENDING, Faults, Fired};
-use crate::cluster::node_name;
+use crate::node_names::node_name;
 use broker_types::lean::LeanSort;
 use broker_types::{NodeId, TopicIdPartition};
 use scenarios_file::{Action, FIRST_CONTROLLER_ID, METADATA_VERSION};

@@ -2,7 +2,7 @@
 //! No fault explains a programming error.
 
 use crate::cluster::failures::{Explanation, Failure, Kind};
-use crate::cluster::node_name;
+use crate::node_names::node_name;
 use broker_types::lean::LeanMap;
 use checker::cite;
 use checker::{CheckResult, Proof};

@@ -1,7 +1,8 @@
 //! Whether the replicas are in sync, and what is missing for that.
 
 use super::wait::Wait;
-use crate::cluster::{Cluster, PartitionView, View, controllers_agree, metadata_ends, node_name};
+use crate::cluster::{Cluster, PartitionView, View, controllers_agree, metadata_ends};
+use crate::node_names::node_name;
 use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, Offset, TopicIdPartition};
 use checker::Unrecovered;

@@ -1,8 +1,9 @@
 //! What the judge expects of a cluster, derived from the scenario's configuration.
 
 use super::time_limits::{self, millis};
-use crate::cluster::{Behavior, node_name, properties};
+use crate::cluster::{Behavior, properties};
 use crate::nemesis::Schedule;
+use crate::node_names::node_name;
 pub(super) use crate::partition_rules::{coordinators_topic, partition};
 use broker_types::lean::LeanCollect;
 use broker_types::observation::CoordinatorKind;

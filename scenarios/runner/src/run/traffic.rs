@@ -3,9 +3,9 @@
 use super::clients::Clients;
 use super::setup::Setup;
 use super::work;
-use crate::cluster::node_name;
 use crate::faults::Faults;
 use crate::nemesis::Schedule;
+use crate::node_names::node_name;
 use crate::recorder::START;
 use broker_types::TopicIdPartition;
 use checker::CheckResult;

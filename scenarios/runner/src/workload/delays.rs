@@ -1,7 +1,7 @@
 //! Records what a client is doing while it makes no progress, so that a report can name the cause of a wait.
 
 use super::Scene;
-use crate::cluster::node_name;
+use crate::node_names::node_name;
 use broker_types::{ErrorCode, NodeId};
 use checker::{About, Call, Reply, SimTime};
 use reports::account::{Activity, Delay, Target};

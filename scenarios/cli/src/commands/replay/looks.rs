@@ -10,7 +10,7 @@ use reports::text::moment;
 use scenarios_application::outside::Finished;
 use scenarios_application::outside::guests::Application;
 use scenarios_file::Scenario;
-use scenarios_runner::cluster::node_name;
+use scenarios_runner::node_names::node_name;
 use scenarios_runner::run::Options;
 use scenarios_spec::{ClientSpec, RunSpec};
 use sim_guest::Visit;

@@ -3,8 +3,9 @@
 use super::Deriver;
 use super::coordinators::kind_of;
 use super::replicas::{Key, Replica, Role, is_pruned};
+use crate::cluster::metadata_disks;
 use crate::cluster::probes::Probe;
-use crate::cluster::{log_dir, metadata_disks};
+use crate::node_names::log_dir;
 use broker_core::metadata::LOST_DIRECTORY;
 use broker_types::lean::LeanSort;
 use broker_types::observation::{DirectoryOffline, HighWatermark, IsrCommitted, IsrProposed, PartitionChanged};

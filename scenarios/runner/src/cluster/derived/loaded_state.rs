@@ -7,7 +7,7 @@ use super::Deriver;
 use super::coordinators::kind_of;
 use super::log_files::{BATCH_BYTES, Log, marker};
 use super::replicas::Key;
-use crate::cluster::log_dir;
+use crate::node_names::log_dir;
 use crate::recorder::moment;
 use broker_types::lean::{LeanMap, LeanSort};
 use broker_types::observation::CoordinatorLoaded;

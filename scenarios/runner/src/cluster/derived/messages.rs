@@ -129,8 +129,10 @@ impl Deriver {
     }
 
     fn cannot_read(&self, node: NodeId, api: ApiKey) -> Option<()> {
-        self.shared
-            .give_up(format!("the checker cannot read a message of {} for {api:?}", crate::cluster::node_name(node)));
+        self.shared.give_up(format!(
+            "the checker cannot read a message of {} for {api:?}",
+            crate::node_names::node_name(node)
+        ));
         None
     }
 

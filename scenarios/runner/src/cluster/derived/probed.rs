@@ -4,7 +4,7 @@ use super::Deriver;
 use super::replica_state::{ReportedFiles, ReportedState};
 use super::replicas::{Key, Replica, Role};
 use crate::cluster::probes::Probe;
-use crate::cluster::{log_dir, node_name};
+use crate::node_names::{log_dir, node_name};
 use crate::recorder::moment;
 use broker_types::observation::{
     BecameFollower, ControllerAnswered, DirectoryOffline, HighWatermark, IsrCommitted, IsrProposed, LogDirFailed,

@@ -2,9 +2,9 @@
 
 use super::Deriver;
 use super::log_files::{Log, marker};
-use crate::cluster::log_dir;
 use crate::cluster::probes::Probe;
 use crate::cluster::removals::stored;
+use crate::node_names::log_dir;
 use crate::recorder::moment;
 use broker_types::lean::LeanMap;
 use broker_types::observation::{

@@ -3,8 +3,8 @@
 use super::Deriver;
 use super::log_files::{BATCH_BYTES, Log};
 use super::replicas::Key;
-use crate::cluster::METADATA_FOLDER;
 use crate::cluster::removals::first_difference;
+use crate::node_names::METADATA_FOLDER;
 use crate::recorder::moment;
 use broker_core::metadata::MetadataImage;
 use broker_types::lean::{LeanMap, LeanSort};

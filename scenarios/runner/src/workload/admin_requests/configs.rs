@@ -189,7 +189,7 @@ async fn absent_replica(round: &mut Round<'_>) -> Option<()> {
         return Some(());
     }
     let topic = AlterReplicaLogDirTopic::default().with_name(to_topic_name(&round.topic)).with_partitions(vec![1]);
-    let dir = AlterReplicaLogDir::default().with_path(text(&crate::cluster::log_dir(1))).with_topics(vec![topic]);
+    let dir = AlterReplicaLogDir::default().with_path(text(&crate::node_names::log_dir(1))).with_topics(vec![topic]);
     let body = AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
     let result = ask!(round, AlterReplicaLogDirs, body).results.pop()?.partitions.pop()?;
     is_absent(round.caller).then_some(())?;

@@ -1,7 +1,7 @@
 //! A log that gets batches, repeats and reads while it moves between the directories of its leader.
 
 use super::OPERATIONS;
-use crate::cluster::log_dir;
+use crate::node_names::log_dir;
 use crate::workload::admin_requests::records::{fetch, produce};
 use crate::workload::admin_requests::round::Round;
 use crate::workload::caller::ask;
