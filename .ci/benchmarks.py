@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-FOLDERS = [ROOT / "broker/server/benches", ROOT / "scenarios/benches"]
+FOLDERS = [ROOT / "broker/server/benches", ROOT / "scenarios/tests/benches"]
 TESTS = [ROOT / "broker/server/tests/clients", ROOT / "scenarios/tests/clients"]
 NAMES = {file.stem.replace("_", "-"): file.stem for folder in FOLDERS for file in folder.glob("*_cost.py")}
 

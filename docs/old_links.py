@@ -65,7 +65,7 @@ def problems(site: Path) -> list[str]:
 def record(site: Path) -> None:
     links = links_of(site)
     if not links:
-        raise SystemExit("Build the site first: python3 docs/make_site.py")
+        raise SystemExit("Build the site first: python3 xtask/make_site.py")
     anchors: dict[str, list[str]] = {}
     for link in sorted(released() | links):
         page, mark, anchor = link.partition("#")

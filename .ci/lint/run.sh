@@ -41,7 +41,7 @@ files sh | xargs -r shellcheck || code=1
 if ! command -v go >/dev/null; then
   "${apt[@]}" update && "${apt[@]}" install -y golang-go
 fi
-(cd scenarios/mistakes && CGO_ENABLED=0 go vet ./... && ! gofmt -d . | grep .) || code=1
+(cd scenarios/tests/mistakes && CGO_ENABLED=0 go vet ./... && ! gofmt -d . | grep .) || code=1
 
 if ! command -v actionlint >/dev/null; then
   PATH=$PATH:$home/actionlint/bin

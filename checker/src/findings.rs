@@ -5,7 +5,7 @@ use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
 use crate::evidence::ledger::Reason;
 use crate::evidence::summary::Scope;
-use crate::lineage::reach::Reach;
+use crate::log_history::reach::Reach;
 use crate::registry::{CHECKS, CheckInfo, Evidence};
 use crate::verdict::{CheckOutcome, CheckResult, KafkaCheckResult, NO_EVIDENCE};
 use broker_types::{NodeId, TopicIdPartition, TransactionalId};

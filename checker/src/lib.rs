@@ -99,13 +99,13 @@ mod evidence;
 mod examples;
 mod findings;
 mod formats;
+mod guarantees;
+pub mod history_checks;
 mod index;
-mod judge;
-mod lineage;
+mod invariants;
+mod log_history;
 mod measures;
-mod promises;
 mod registry;
-mod steps;
 mod verdict;
 mod white_box;
 
@@ -146,20 +146,20 @@ pub use evidence::summary::Lineage;
 pub use examples::{Example, example};
 pub use formats::jsonl::{read_history, read_recording, write_history, write_recording, write_recording_to};
 pub use formats::recorded::{Judged, Model, Options, judge_text};
+pub use guarantees::convergence::converged;
+pub use history_checks::{NOT_ON_THE_WIRE, judge, judge_and_count, judge_log};
 #[doc(hidden)]
 pub use index::Index;
-pub use judge::{NOT_ON_THE_WIRE, judge, judge_and_count, judge_log};
 pub use measures::gaps::{Gap, GroupGaps, PartitionGaps, group_gaps};
 pub use measures::harms::{Harm, Harmed, Why};
 pub use measures::lag::{RealtimeLag, realtime_lag};
 pub use measures::owners::{Tenure, tenures};
-pub use promises::convergence::converged;
 
+pub use invariants::exchanges::{Exchange, Fetched};
+pub use invariants::removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment, Tiering};
+pub use invariants::restart::StoredReplica;
+pub use invariants::tiers::copies::StoredCopy;
 pub use registry::{CHECKS, CheckInfo, Evidence, Insight, RECOVERY_CHECKS};
-pub use steps::exchanges::{Exchange, Fetched};
-pub use steps::removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment, Tiering};
-pub use steps::restart::StoredReplica;
-pub use steps::tiers::copies::StoredCopy;
 pub use verdict::{
     AllowedFinding, COMPLETE_RUN, CheckOutcome, CheckResult, FINAL_CHECKS, NO_EVIDENCE, Progress, Subject, Verdict,
     Violation, WORK_LIMIT, verdict,

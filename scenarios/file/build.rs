@@ -1,4 +1,4 @@
-//! Lists the files of `scenarios/catalog` and `scenarios/kept`, so that the program embeds each of them.
+//! Lists the files of the catalog and of the release suite, so that the program embeds each of them.
 
 use std::fmt::Write;
 use std::io;
@@ -20,10 +20,11 @@ fn sorted(folder: &Path) -> io::Result<Vec<PathBuf>> {
 fn main() -> io::Result<()> {
     let variable = |name| PathBuf::from(std::env::var_os(name).expect("Cargo sets this variable"));
     let scenarios = variable("CARGO_MANIFEST_DIR").join("..");
-    for set in ["catalog", "kept"] {
-        println!("cargo::rerun-if-changed=../{set}");
+    let release = scenarios.join("catalog/release");
+    println!("cargo::rerun-if-changed=../catalog");
+    for (set, root) in [("catalog", &scenarios.join("catalog")), ("release", &release)] {
         let mut list = String::new();
-        for folder in sorted(&scenarios.join(set))?.iter().filter(|path| path.is_dir()) {
+        for folder in sorted(root)?.iter().filter(|path| path.is_dir() && **path != release) {
             for file in sorted(folder)?.iter().filter(|path| path.extension().is_some_and(|ending| ending == "toml")) {
                 let path = file.strip_prefix(&scenarios).map_err(io::Error::other)?.display();
                 let text = format!("include_str!(concat!(env!(\"CARGO_MANIFEST_DIR\"), \"/../{path}\"))");

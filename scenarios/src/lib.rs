@@ -23,17 +23,17 @@ pub mod cluster {
     pub use scenarios_runner::node_names::{DATA, node_name};
 
     pub mod core {
-        pub use scenarios_runner::cluster::core::draw;
+        pub use scenarios_runner::cluster::surviving_core::draw;
     }
 
     pub mod view {
-        pub use scenarios_runner::cluster::view::{LogView, PartitionView, View};
+        pub use scenarios_runner::cluster::state::view::{LogView, PartitionView, View};
     }
 }
 
 /// Campaigns of many seeds.
 pub mod explore {
-    pub use scenarios_search::explore::{
+    pub use scenarios_campaign::explore::{
         Campaign, Done, Ending, Failure, Named, Plan, SCHEMA, Summary, Witness, seed_of,
     };
 }
@@ -45,6 +45,7 @@ pub mod faults {
 
 /// Scenario files and the catalog.
 pub mod file {
+    pub use scenarios_file::schema;
     pub use scenarios_file::{
         ACTIONS, Acks, Action, ActionInfo, AddPartitions, AdminChurn, Allowed, AlterConfig, Api, AutoOffsetReset,
         BreakConnection, BrokerOnly, Budget, ByteRange, ByteRate, Bytes, CatalogEntry, ClockDrift, ClockShift, Cluster,
@@ -65,13 +66,13 @@ pub mod file {
         SignedDuration, SignedRange, SimDuration, SkipTime, SlowDisk, SlowLink, Step, Subject, Subscription, TARGETS,
         Target, Targets, Throttle, Topic, TopicOnly, Transactional, Transfer, Transform, Trigger, WordKind, Workload,
         broker_id, check, check_supported, config_keys, find, list_catalog, nearest_name, new_template, parse,
-        parse_bytes, parse_seed, schema,
+        parse_bytes, parse_seed,
     };
 }
 
 /// The schedule of random faults.
 pub mod nemesis {
-    pub use scenarios_runner::nemesis::{Origin, Schedule, ScheduledStep, resolve};
+    pub use scenarios_runner::faults::nemesis::{Origin, Schedule, ScheduledStep, resolve};
 }
 
 /// Historic bugs of Kafka, which test the testbed.
@@ -81,27 +82,27 @@ pub mod planted_bugs {
 
 /// The history of the clients.
 pub mod recorder {
-    pub use scenarios_runner::recorder::{
+    pub use scenarios_runner::history::{
         Meaning, Recorder, START, Sending, digest, isolation, moment, outcome, polls_of, read_of, value_bytes, value_id,
     };
 }
 
 /// The same run in another process.
 pub mod rerun {
-    pub use scenarios_search::rerun::{
+    pub use scenarios_campaign::rerun::{
         Compared, OtherRun, checkpoints_text, first_difference, in_another_process, read_checkpoints, with_checkpoints,
     };
 }
 
 /// One scenario, one seed, one verdict.
 pub mod run {
-    pub use scenarios_runner::run::{Options, Phase, Status};
+    pub use scenarios_runner::phases::{Options, Phase, Status};
     pub use scenarios_spec::{run, run_traced};
 }
 
 /// A scenario that is drawn from a seed.
 pub mod swarm {
-    pub use scenarios_search::swarm::{NAME, draw};
+    pub use scenarios_campaign::swarm::{NAME, draw};
 }
 
 /// Workloads on a real cluster.
@@ -116,7 +117,7 @@ pub mod version {
 
 /// The clients of a run.
 pub mod workload {
-    pub use scenarios_runner::workload::{
+    pub use scenarios_runner::workloads::{
         Clock, CustomClient, LONGEST_READ, ProducerIds, Scene, SendAs, Session, read_to_end,
     };
 }

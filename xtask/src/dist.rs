@@ -110,6 +110,8 @@ fn archive(root: &Path, args: &DistArgs) -> Result<()> {
         }
     }
     copy_folder(&root.join("scenarios/catalog"), &folder.join("catalog"))?;
+    // The program embeds the release suite, and never lists it.
+    std::fs::remove_dir_all(folder.join("catalog/release"))?;
     std::fs::copy(root.join("LICENSE"), folder.join("LICENSE"))?;
     copy_folder(&root.join(SHARED), &folder)?;
     container::write(&folder, OS)?;

@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-const FILE: &str = "scenarios/kept/first.txt";
+const FILE: &str = "scenarios/catalog/release/first.txt";
 /// The events of all chosen scenarios together. They take about a CPU-minute on a slow machine.
 const BUDGET_EVENTS: u64 = 700_000;
 /// The cost of starting and checking any run, in events.

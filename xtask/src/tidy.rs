@@ -43,7 +43,7 @@ impl fmt::Display for Finding {
 
 /// Whether a file belongs to the catalog of scenarios.
 pub(crate) fn is_catalog(file: &str) -> bool {
-    file.starts_with("scenarios/catalog/") && file.ends_with(".toml")
+    file.starts_with("scenarios/catalog/") && !file.starts_with("scenarios/catalog/release/") && file.ends_with(".toml")
 }
 
 /// All files of the repository, sorted, with forward slashes.

@@ -33,7 +33,7 @@ fn both_programs_need_their_common_packages_with_the_same_features() {
     let different = common.into_iter().filter(|package| trial[*package] != broker[*package]);
     let lines: Vec<_> =
         different.map(|one| format!("{one}: {:?} in trial, {:?} in broker", trial[one], broker[one])).collect();
-    assert!(lines.is_empty(), "add the missing features to broker/features/Cargo.toml:\n{}", lines.join("\n"));
+    assert!(lines.is_empty(), "add the missing features to broker/support/features/Cargo.toml:\n{}", lines.join("\n"));
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn the_tests_add_no_feature_to_the_packages_of_a_program() {
     let different = needed.filter(|(package, sets)| !sets.is_subset(&tests[package]));
     let lines: Vec<_> =
         different.map(|(one, sets)| format!("{one}: {sets:?}, but {:?} in tests", tests[&one])).collect();
-    assert!(lines.is_empty(), "add the missing features to broker/features/Cargo.toml:\n{}", lines.join("\n"));
+    assert!(lines.is_empty(), "add the missing features to broker/support/features/Cargo.toml:\n{}", lines.join("\n"));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 mod cli;
 #[cfg(test)]
-#[path = "../../../docs/commands.rs"]
+#[path = "../../support/commands_page.rs"]
 mod commands_page;
 
 use broker_allocator as _;

@@ -7,7 +7,7 @@ use broker_types::{
 };
 use checker::{
     Acks, Context, EndState, History, Isolation, Op, OpId, OpKind, Outcome, Poll, Read, Send, SessionId, SimTime,
-    ValueId, WhiteBox, judge, judge_log,
+    ValueId, WhiteBox, history_checks, judge_log,
 };
 
 const PARTITIONS: u64 = 8;

@@ -1,5 +1,5 @@
 //! Kafka's rules for single records and requests: which batches were lost or removed, retries, expiry, deposed leaders, and a late
-//! EndTxn. What else a loss of committed records can cause is not explained here; see `lineage/reach.rs`.
+//! EndTxn. What else a loss of committed records can cause is not explained here; see `log_history/reach.rs`.
 
 use super::groups::Effect;
 use super::older::ANY_NODE;

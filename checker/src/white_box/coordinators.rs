@@ -4,13 +4,13 @@ use super::WhiteBox;
 use super::replicas::Change;
 use crate::evidence::history::SimTime;
 use crate::findings::Source;
-use crate::steps::coordinators::answers::CoordinatorAnswers;
-use crate::steps::coordinators::deletions::Deletions;
-use crate::steps::coordinators::descriptions;
-use crate::steps::coordinators::epochs::Epochs;
-use crate::steps::coordinators::logs::Logs;
-use crate::steps::coordinators::offsets::Moved;
-use crate::steps::coordinators::transactions::Transactions;
+use crate::invariants::coordinators::answers::CoordinatorAnswers;
+use crate::invariants::coordinators::deletions::Deletions;
+use crate::invariants::coordinators::descriptions;
+use crate::invariants::coordinators::epochs::Epochs;
+use crate::invariants::coordinators::logs::Logs;
+use crate::invariants::coordinators::offsets::Moved;
+use crate::invariants::coordinators::transactions::Transactions;
 use broker_types::{CoordinatorKind, GroupState, Mark, NodeId, Observation, ReplicaRole};
 
 #[derive(Clone, Debug, Default)]

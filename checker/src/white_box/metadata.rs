@@ -3,7 +3,7 @@
 use super::WhiteBox;
 use crate::evidence::history::SimTime;
 use crate::findings::Source;
-use crate::steps::replication::replica_set::ReplicaSet;
+use crate::invariants::replication::replica_set::ReplicaSet;
 use broker_types::observation::{BecameFollower, BecameLeader, PartitionChanged, QuorumFollower, QuorumLeader};
 use broker_types::{NodeId, Observation, TopicIdPartition};
 

@@ -23,25 +23,25 @@ use crate::evidence::history::{SimTime, ValueId};
 use crate::evidence::ledger::{LedgerEntry, Lost, Reason};
 use crate::evidence::summary::Lineage;
 use crate::findings::{Findings, Source};
-use crate::lineage::coordinator_losses::CoordinatorLosses;
-use crate::lineage::reach::Reach;
-use crate::promises::fencing::Fencing;
+use crate::guarantees::fencing::Fencing;
+use crate::invariants::claims::Claims;
+use crate::invariants::exchanges::Exchange;
+use crate::invariants::fault_free::{Calm, Case};
+use crate::invariants::isr::directories::Directories;
+use crate::invariants::isr::eligible::EligibleLeaders;
+use crate::invariants::isr::proposals::Proposals;
+use crate::invariants::isr::reassignments::Reassignments;
+use crate::invariants::isr::registrations::Registrations;
+use crate::invariants::queries::Queries;
+use crate::invariants::recovery::Recovery;
+use crate::invariants::replication::deposed::Deposed;
+use crate::invariants::replication::partitions::Partitions;
+use crate::invariants::replication::quorum::Quorum;
+use crate::invariants::stability::{self, PendingOffsets};
+use crate::invariants::timeouts::Timeouts;
+use crate::log_history::coordinator_losses::CoordinatorLosses;
+use crate::log_history::reach::Reach;
 use crate::registry::{Evidence, LOG_MATCHING, METADATA_LOG_MATCHING};
-use crate::steps::calm::{Calm, Case};
-use crate::steps::claims::Claims;
-use crate::steps::exchanges::Exchange;
-use crate::steps::isr::directories::Directories;
-use crate::steps::isr::eligible::EligibleLeaders;
-use crate::steps::isr::proposals::Proposals;
-use crate::steps::isr::reassignments::Reassignments;
-use crate::steps::isr::registrations::Registrations;
-use crate::steps::queries::Queries;
-use crate::steps::recovery::Recovery;
-use crate::steps::replication::deposed::Deposed;
-use crate::steps::replication::partitions::Partitions;
-use crate::steps::replication::quorum::Quorum;
-use crate::steps::stability::{self, PendingOffsets};
-use crate::steps::timeouts::Timeouts;
 use crate::verdict::CheckResult;
 use broker_types::lean::{LeanCollect, LeanMap, LeanSet, LeanSort};
 use broker_types::{
@@ -232,7 +232,7 @@ impl WhiteBox {
 
     /// A client received a response, or gave up waiting for one.
     pub fn exchanged(&mut self, exchange: &Exchange) {
-        crate::steps::exchanges::check(&self.ctx, &self.surroundings, &mut self.findings, exchange);
+        crate::invariants::exchanges::check(&self.ctx, &self.surroundings, &mut self.findings, exchange);
     }
 
     /// A client sent a request.
@@ -270,7 +270,7 @@ impl WhiteBox {
         let home = |group: &str| self.partitions.home(self.coordinator_losses.home(CoordinatorKind::Group, group));
         match received {
             Received::Reply(reply) => {
-                crate::steps::exchanges::check_commit(ctx, &self.surroundings, out, call, reply);
+                crate::invariants::exchanges::check_commit(ctx, &self.surroundings, out, call, reply);
                 let home =
                     &|kind, name: &str| self.partitions.homes.get(&self.coordinator_losses.home(kind, name)).copied();
                 self.calm.replied(Case { ctx, around: &self.surroundings, call, reply, home }, out);

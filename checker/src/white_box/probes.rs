@@ -3,8 +3,8 @@
 use super::WhiteBox;
 use crate::evidence::history::SimTime;
 use crate::findings::Source;
+use crate::invariants::coordinators::{groups, logs};
 use crate::registry::{CheckInfo, LOADED_STATE};
-use crate::steps::coordinators::{groups, logs};
 use broker_types::NodeId;
 use broker_types::observation::{CoordinatorLoaded, OffsetCommitted};
 

@@ -4,7 +4,7 @@ use super::WhiteBox;
 use crate::evidence::health::Health;
 use crate::evidence::history::SimTime;
 use crate::findings::Source;
-use crate::steps::recovery::Known;
+use crate::invariants::recovery::Known;
 use broker_types::{CoordinatorKind, NodeId, Observation};
 
 impl WhiteBox {

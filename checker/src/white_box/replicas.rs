@@ -6,9 +6,9 @@ use crate::evidence::end_state::BatchEnd;
 use crate::evidence::history::SimTime;
 use crate::evidence::ledger::Reason;
 use crate::findings::Source;
-use crate::lineage::tree::Comparison;
-use crate::steps::isr::proposals::Proposals;
-use crate::steps::replication::cleanup;
+use crate::invariants::isr::proposals::Proposals;
+use crate::invariants::replication::cleanup;
+use crate::log_history::tree::Comparison;
 use broker_types::observation::Appended;
 use broker_types::{LeaderEpoch, Mark, NodeId, Observation, Offset, ReplicaRole, TopicIdPartition};
 

@@ -7,14 +7,14 @@ use crate::evidence::cite;
 use crate::evidence::context::seconds;
 use crate::evidence::summary::Scope;
 use crate::findings::Source;
-use crate::lineage::reach::Reach;
-use crate::promises::shares::Consumption;
+use crate::guarantees::shares::Consumption;
+use crate::invariants::shares::tenure::{self, Tenure};
+use crate::invariants::shares::{records, stored};
+use crate::invariants::stability::last_stable_between;
+use crate::log_history::reach::Reach;
 use crate::registry::{
     NODE_STATE, QUOTAS, SHARE_ANSWERS, SHARE_PROGRESS, SHARE_RECORDS, SHARE_SETTLED, SHARE_SKIPPED, SHARE_STATE,
 };
-use crate::steps::shares::tenure::{self, Tenure};
-use crate::steps::shares::{records, stored};
-use crate::steps::stability::last_stable_between;
 use crate::{Call, ShareCall, ShareDuty, SharedPart, SimTime};
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{Acknowledgement, CoordinatorFact, ShareEvent, ShareKey, StoredShare, Unlock};

@@ -3,9 +3,9 @@
 use super::WhiteBox;
 use crate::evidence::context::{LossKind, seconds};
 use crate::evidence::history::SimTime;
+use crate::invariants::node_state::{difference, known_from};
+use crate::invariants::restart::{StoredReplica, surprise};
 use crate::registry::{EXPIRY_PROGRESS, NODE_STATE};
-use crate::steps::node_state::{difference, known_from};
-use crate::steps::restart::{StoredReplica, surprise};
 use crate::verdict::about;
 use broker_types::observation::{QuorumVote, ReplicaState};
 use broker_types::{LeaderEpoch, NodeId, Offset};

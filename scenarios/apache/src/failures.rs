@@ -4,7 +4,7 @@ use super::harmless::harmless;
 use super::log::{Entry, Level, Thrown};
 use broker_types::NodeId;
 use broker_types::lean::LeanMap;
-use scenarios_runner::cluster::failures::{Explanation, Failure, Kind, Situation};
+use scenarios_runner::observers::node_failures::{Explanation, Failure, Kind, Situation};
 use std::time::Duration;
 
 /// A run with more different failures cannot pass.
@@ -172,7 +172,7 @@ mod tests {
                 }
             }
         }
-        let violations = scenarios_runner::run::judge_failures(&failures.finish(), &[], true)
+        let violations = scenarios_runner::phases::judge_failures(&failures.finish(), &[], true)
             .0
             .into_iter()
             .flat_map(|check| check.violations);

@@ -32,7 +32,7 @@ pub use supported::{MAX_NODES, NODE_BYTES};
 
 use scenarios_agent::Java;
 use scenarios_file::{Installation, Software, Tuning};
-use scenarios_runner::cluster::probes::Probes;
+use scenarios_runner::observers::probes::Probes;
 use std::sync::Arc;
 
 /// `--kafka-log` without a logger sets the level of this one.
@@ -137,7 +137,7 @@ impl Apache {
     }
 
     /// Lets its nodes start from a warm JVM, or says why they cannot.
-    pub fn warmed(self, machine: &scenarios_machine::Machine) -> Self {
+    pub fn warmed(self, machine: &scenarios_host::machine::Machine) -> Self {
         let tell = |why: &_| eprintln!("note: each node of Apache Kafka starts a cold JVM, which is slower: {why}");
         let image = warm::image(&self, machine).map_err(|why| why.to_string()).inspect_err(tell).ok();
         // "Run again" has one flag for both versions.

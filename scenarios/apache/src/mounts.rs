@@ -3,7 +3,7 @@
 use super::Apache;
 use super::classes::name_of;
 use super::jvm::AGENT;
-use scenarios_machine::Machine;
+use scenarios_host::machine::Machine;
 use std::path::Path;
 
 pub(crate) const PLUG_IN: &str = "plug-in/storage.jar";

@@ -6,10 +6,10 @@ use super::{Apache, jvm};
 use broker_env::{Completion, Connection};
 use broker_types::{NodeId, Uuid};
 use rand_core::Rng;
-use scenarios_runner::cluster::threads::AgentLink;
+use scenarios_runner::cluster::software::agent_threads::AgentLink;
 use scenarios_runner::cluster::{NodeStart, OBSERVATION};
+use scenarios_runner::history::moment;
 use scenarios_runner::node_names::{log_dir, node_name};
-use scenarios_runner::recorder::moment;
 use sim_guest::{Delays, End, Failure, Notice, Program};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
@@ -62,7 +62,7 @@ fn busy_loop(thread: &str, node: NodeId) -> String {
 
 pub(super) struct Node<'a> {
     pub(super) start: NodeStart,
-    pub(super) machine: &'a scenarios_machine::Machine,
+    pub(super) machine: &'a scenarios_host::machine::Machine,
     pub(super) store: sim_guest::SharedFolder,
     pub(super) output: &'a Mutex<Output>,
 }

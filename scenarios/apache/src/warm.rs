@@ -6,7 +6,7 @@ use super::{Apache, jvm};
 use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::lean::LeanSort;
 use scenarios_agent::cache;
-use scenarios_machine::{Files, Machine};
+use scenarios_host::machine::{Files, Machine};
 use scenarios_program::guard::Guard;
 use sim_guest::{End, Notice, Program, RealFiles};
 use std::error::Error;

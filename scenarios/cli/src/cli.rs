@@ -254,8 +254,8 @@ pub struct ShrinkArgs {
     #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
     pub out: Option<PathBuf>,
     /// Limits the search to N times the simulated events of the original run. N ranges from 5 to 200.
-    #[arg(long, alias = "seeds", value_name = "N", default_value_t = scenarios_search::shrink::RUNS, env = "TRIAL_RUNS")]
-    #[arg(value_parser = clap::value_parser!(u64).range(5..=scenarios_search::shrink::RUNS))]
+    #[arg(long, alias = "seeds", value_name = "N", default_value_t = scenarios_campaign::shrink::RUNS, env = "TRIAL_RUNS")]
+    #[arg(value_parser = clap::value_parser!(u64).range(5..=scenarios_campaign::shrink::RUNS))]
     pub runs: u64,
     /// The number of parallel runs, which does not affect the result. Default: the number of available cores.
     #[arg(long, env = "TRIAL_JOBS")]
@@ -885,7 +885,7 @@ fn parse_limit_or_none(text: &str) -> Result<std::time::Duration, String> {
 
 fn parse_shard(text: &str) -> Result<(u64, u64), String> {
     if text == "auto" {
-        return scenarios_search::explore::engines::detect(|name| {
+        return scenarios_campaign::explore::engines::detect(|name| {
             Some(std::env::var_os(name)?.to_string_lossy().into_owned())
         });
     }

@@ -2,8 +2,8 @@
 //!
 //! Unlike `toml::Table`, the tree keeps the order of its keys. The parser decides whether a changed tree is valid.
 
-use super::quantity::SimDuration;
-use super::scenario::Scenario;
+use crate::grammar::scenario::Scenario;
+use crate::grammar::values::quantity::SimDuration;
 use broker_types::lean::LeanSort;
 use toml::de::{DeTable, DeValue};
 

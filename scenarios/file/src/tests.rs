@@ -255,6 +255,7 @@ fn toml_files(folder: &Path, found: &mut Vec<PathBuf>) {
 fn the_catalog_has_every_file_of_its_folder() {
     let mut files = Vec::new();
     toml_files(&repository().join("scenarios/catalog"), &mut files);
+    files.retain(|path| !path.starts_with(repository().join("scenarios/catalog/release")));
     let relative =
         |path: &PathBuf| path.strip_prefix(repository()).expect("inside").to_string_lossy().replace('\\', "/");
     let on_disk: BTreeSet<String> = files.iter().map(relative).collect();

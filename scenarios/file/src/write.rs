@@ -1,7 +1,7 @@
 //! Writes a scenario file.
 
-use super::action::{NemesisRule, Step};
-use super::scenario::Scenario;
+use crate::grammar::action::{NemesisRule, Step};
+use crate::grammar::scenario::Scenario;
 use serde::Serialize;
 use toml::ser::ValueSerializer;
 
@@ -19,7 +19,7 @@ impl Scenario {
         if !self.tags.is_empty() {
             push(&mut out, &format!("tags = {}", inline(&self.tags)));
         }
-        if self.defaults != super::preset::Preset::Short {
+        if self.defaults != crate::grammar::preset::Preset::Short {
             push(&mut out, &format!("defaults = {}", inline(&self.defaults)));
         }
         write_cluster(&mut out, &self.cluster);

@@ -3,7 +3,7 @@
 use super::FILE;
 use reports::{AssumptionKind, RunReport};
 use scenarios_file::{Bytes, Diagnostics, Scenario};
-use scenarios_runner::run::{Options, refused_workloads, run_on_own_broker, unmet_needs};
+use scenarios_runner::phases::{Options, refused_workloads, run_on_own_broker, unmet_needs};
 
 const MAX_BYTES: usize = 32 << 10;
 const MAX_NODES: usize = 18;

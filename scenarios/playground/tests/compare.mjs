@@ -38,7 +38,7 @@ function natively(input) {
 // At even distances through the catalog, so that each family has some.
 const catalog = new URL('../../catalog/', import.meta.url).pathname
 const all = readdirSync(catalog, { recursive: true })
-  .filter((path) => path.endsWith('.toml') && !path.startsWith('regressions'))
+  .filter((path) => path.endsWith('.toml') && !/^(regressions|release)\//.test(path))
   .sort()
   .map((path) => [path, readFileSync(join(catalog, path), 'utf8')])
   .filter(([, text]) => !/^tags.*"slow"/m.test(text))

@@ -1,9 +1,9 @@
 //! Measures the speed of the simulation with fixed seeds.
 
 use crate::cluster::{Cluster, Shared, bootstrap};
-use crate::recorder::{Recorder, Sending, digest, value_bytes};
-use crate::run::Options;
-use crate::workload::{Scene, simulated_clock};
+use crate::history::{Recorder, Sending, digest, value_bytes};
+use crate::phases::Options;
+use crate::workloads::{Scene, simulated_clock};
 use broker_client::{
     Acks, Client, NewTopic, Producer, ProducerConfig, Record, TransactionalConfig, TransactionalProducer,
 };
@@ -205,7 +205,7 @@ fn saturated(
             shared: shared.clone(),
             stop,
             bootstrap: bootstrap(&scenario),
-            connector: crate::cluster::security::connector(&scenario),
+            connector: crate::cluster::config::security::connector(&scenario),
         };
         let admin = world.add_node("admin", Arc::new(|_, _| Box::pin(std::future::pending())));
         world.start(admin);
@@ -335,6 +335,6 @@ produce = { topic = "orders", clients = 3, rate = "150/s" }
 duration = "60s"
 "#;
     let scenario = scenarios_file::parse("bench-60s", &format!("{text}{consumers}")).expect("a valid scenario");
-    let report = crate::run::run_on_own_broker(&scenario, seed, &Options::default());
+    let report = crate::phases::run_on_own_broker(&scenario, seed, &Options::default());
     assert_eq!(report.verdict, checker::Verdict::Pass, "{:?}", report.reasons);
 }

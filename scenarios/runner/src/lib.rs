@@ -7,16 +7,16 @@ extern crate scenarios_program;
 #[cfg(unix)]
 pub mod bench;
 pub mod cluster;
-pub mod cures;
 pub mod faults;
+pub mod fixes;
+pub mod history;
 pub mod logs;
-pub mod nemesis;
 pub mod node_names;
+pub mod observers;
 pub mod partition_rules;
+pub mod phases;
 pub mod planted_bugs;
-pub mod recorder;
-pub mod run;
 pub mod time_limits;
 #[cfg(unix)]
 pub mod torture;
-pub mod workload;
+pub mod workloads;

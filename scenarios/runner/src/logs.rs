@@ -1,6 +1,6 @@
 //! `--log`: the logs of all nodes in one file, with simulated times. It does not change a run's fingerprint.
 
-use crate::recorder::START;
+use crate::history::START;
 use broker_types::OneLine;
 use sim::World;
 use std::fs::File;

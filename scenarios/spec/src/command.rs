@@ -1,8 +1,8 @@
 //! The command for a shell that repeats a run.
 
 use super::{ClientSpec, RunSpec};
-use scenarios_application::outside::MAX_TIME_LIMIT;
-use scenarios_application::serve::Service;
+use scenarios_application::MAX_TIME_LIMIT;
+use scenarios_application::real_time::Service;
 use scenarios_file::SimDuration;
 use scenarios_program::shell::{program, quote, quote_path};
 

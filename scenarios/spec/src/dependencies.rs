@@ -1,7 +1,7 @@
 //! What the results of an application depend on, besides its scenario and its command line.
 
 use super::ClientSpec;
-use scenarios_machine::{Dependencies, Machine};
+use scenarios_host::machine::{Dependencies, Machine};
 use std::ffi::OsString;
 use std::path::PathBuf;
 

@@ -5,9 +5,9 @@
 use super::filter;
 use super::{ClientSpec, RunSpec};
 use reports::RunReport;
-use scenarios_application::outside::guests::COMMAND_OPTIONS;
-use scenarios_application::outside::{Finished, RECORDING};
-use scenarios_machine::{MACHINE, Place, variables};
+use scenarios_application::simulated::COMMAND_OPTIONS;
+use scenarios_application::{Finished, RECORDING};
+use scenarios_host::machine::{MACHINE, Place, variables};
 use scenarios_runner::logs::{COMMAND_LOG, KAFKA_LOG};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -15,13 +15,13 @@ pub use software::{node_software, refusals};
 
 use broker_types::planted::Bug;
 use reports::RunReport;
-use scenarios_application::outside::guests::Application;
-use scenarios_application::outside::{Finished, Outside, Recording};
-use scenarios_application::serve::{Addresses, Service, serve};
-use scenarios_application::simulated;
+use scenarios_application::real_time::{Addresses, Service, serve};
+use scenarios_application::simulated::Application;
+use scenarios_application::simulated::run;
+use scenarios_application::{Finished, Outside, Recording};
 use scenarios_file::{ClientKind, Scenario};
-use scenarios_machine::Machine;
-use scenarios_runner::run::{Options, Workloads, run_with};
+use scenarios_host::machine::Machine;
+use scenarios_runner::phases::{Options, Workloads, run_with};
 use serde::{Deserialize, Serialize};
 use sim::trace::Checkpoint;
 use std::sync::Arc;
@@ -138,9 +138,7 @@ impl RunSpec {
 
         let mut finished = match &self.clients {
             ClientSpec::Workloads => run_with(scenario, seed, options, software, Arc::new(Workloads)).into(),
-            ClientSpec::Simulated(application) => {
-                simulated::run(application, scenario, seed, options, software, &machine)
-            }
+            ClientSpec::Simulated(application) => run::run(application, scenario, seed, options, software, &machine),
             ClientSpec::RealTime(service) => serve(scenario, seed, options, software, Service::clone(service), ready)?,
             ClientSpec::Recorded(recording) => {
                 run_with(scenario, seed, options, software, Outside::replay(Recording::clone(recording), until)).into()

@@ -6,8 +6,8 @@
 use super::{ClientSpec, RunSpec};
 use checker::{SimTime, Verdict, Violation};
 use reports::{RunReport, Slow};
-use scenarios_application::outside::Finished;
-use scenarios_runner::run::{Options, Overtime};
+use scenarios_application::Finished;
+use scenarios_runner::phases::{Options, Overtime};
 use std::collections::BTreeSet;
 
 /// Most slow runs need little more, and some waits cost their full length.

@@ -8,7 +8,7 @@ use reports::account::Entry;
 use reports::text::list;
 use reports::{AT_MOST, RunReport};
 use scenarios_file::{Limit, Timer};
-use scenarios_runner::run::Options;
+use scenarios_runner::phases::Options;
 
 impl RunSpec {
     /// Whether a timer is known to have ended a wait, or may have had a part in one without a known cause.

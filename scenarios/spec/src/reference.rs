@@ -1,11 +1,11 @@
 //! The two runs without faults that `--expect same-result` compares with.
 
 use super::{ClientSpec, RunSpec};
-use scenarios_application::outside::Goal;
-use scenarios_application::outside::same_result::{self, Reference};
+use scenarios_application::Goal;
+use scenarios_application::verdict::same_result::{self, Reference};
 use scenarios_file::Scenario;
-use scenarios_machine::Files;
-use scenarios_runner::run::Options;
+use scenarios_host::machine::Files;
+use scenarios_runner::phases::Options;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use scenarios_apache::{Apache, ApacheNodes};
 use scenarios_file::{Action, Scenario, Software};
-use scenarios_machine::Machine;
+use scenarios_host::machine::Machine;
 use scenarios_runner::cluster::{NodeSoftware, OwnBroker};
 use std::path::Path;
 use std::sync::Arc;

@@ -9,7 +9,7 @@ from typing import NamedTuple
 import pytest
 from trials import NEWEST, ROOT, trial
 
-DENSE = ROOT / "scenarios/kept/dense"
+DENSE = ROOT / "scenarios/catalog/release/dense"
 CASES = ROOT / "scenarios/tests/apache"
 MAVEN = ["mvn", "-B", "-q", "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy", "-DoutputDirectory=."]
 

@@ -1,6 +1,6 @@
 //! Keeps the section about `trial` in docs/COMMANDS.md up to date.
 
-#[path = "../../../docs/commands.rs"]
+#[path = "../../../broker/support/commands_page.rs"]
 mod page;
 
 use clap::CommandFactory;

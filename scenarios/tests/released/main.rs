@@ -6,8 +6,8 @@ mod frozen;
 mod guests;
 
 use frozen::{assert_kept, json, unpacked, unpacked_with};
-use scenarios_application::outside::Recording;
-use scenarios_application::outside::guests::CommandOptions;
+use scenarios_application::Recording;
+use scenarios_application::simulated::CommandOptions;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;

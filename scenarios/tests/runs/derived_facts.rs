@@ -3,7 +3,7 @@
 use broker_types::{NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition};
 use checker::Verdict;
 use scenarios_runner::cluster::OwnBroker;
-use scenarios_runner::run::{Options, Workloads, run_with};
+use scenarios_runner::phases::{Options, Workloads, run_with};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 

@@ -2,7 +2,7 @@
 
 use checker::{NOT_ON_THE_WIRE, Verdict};
 use reports::RunReport;
-use scenarios_runner::run::{Options, run_on_own_broker};
+use scenarios_runner::phases::{Options, run_on_own_broker};
 use std::collections::BTreeSet;
 
 fn both(name: &str, seed: u64) -> [RunReport; 2] {

@@ -6,8 +6,8 @@ use reports::RunReport;
 use scenarios_file::Scenario;
 use scenarios_runner::cluster::{self, NodeSoftware, OwnBroker};
 use scenarios_runner::faults::Faults;
-use scenarios_runner::nemesis::Schedule;
-use scenarios_runner::run::{Clients, Observer, Options, Setup, Workloads, run_on_own_broker, run_with};
+use scenarios_runner::faults::nemesis::Schedule;
+use scenarios_runner::phases::{Clients, Observer, Options, Setup, Workloads, run_on_own_broker, run_with};
 use sim::World;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -95,7 +95,7 @@ impl NodeSoftware for Other {
         Box::pin(async {})
     }
 
-    fn take_failures(&self) -> Vec<cluster::failures::Failure> {
+    fn take_failures(&self) -> Vec<scenarios_runner::observers::node_failures::Failure> {
         Vec::new()
     }
 }

@@ -71,7 +71,7 @@ impl Baseline {
 
     /// The files that `trial explore` runs by default, relative to the folder of the runs.
     pub(super) fn catalog(&self) -> Result<Vec<String>> {
-        let listed = output_of(git(&self.source(), &["ls-files", "scenarios/catalog/*.toml"]))?;
+        let listed = output_of(git(&self.source(), &["ls-files", ":(glob)scenarios/catalog/*/*.toml"]))?;
         let mut files = Vec::new();
         for file in listed.lines().map(|file| format!("source/{file}")) {
             let scenario = self.scenario(&file)?;

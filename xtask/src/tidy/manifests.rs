@@ -31,21 +31,20 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
 /// The crates of `trial`, and those of them that each may import. All may import the crates above.
 const TRIAL_MAY_IMPORT: &[(&str, &[&str])] = &[
     ("scenarios-program", &[]),
-    ("scenarios-machine", &["program"]),
-    ("scenarios-images", &[]),
+    ("scenarios-host", &["program"]),
     ("scenarios-file", &["program"]),
     ("scenarios-runner", &["program", "file"]),
     ("scenarios-agent", &["program"]),
-    ("scenarios-apache", &["program", "machine", "agent", "file", "runner"]),
-    ("scenarios-application", &["program", "machine", "images", "agent", "file", "runner"]),
+    ("scenarios-apache", &["program", "host", "agent", "file", "runner"]),
+    ("scenarios-application", &["program", "host", "agent", "file", "runner"]),
     ("scenarios-playground", &["file", "runner"]),
-    ("scenarios-spec", &["program", "machine", "file", "runner", "apache", "application"]),
-    ("scenarios-search", &["program", "machine", "agent", "file", "runner", "apache", "application", "spec"]),
+    ("scenarios-spec", &["program", "host", "file", "runner", "apache", "application"]),
+    ("scenarios-campaign", &["program", "host", "agent", "file", "runner", "apache", "application", "spec"]),
     (
         "scenarios-cli",
-        &["program", "machine", "file", "runner", "apache", "application", "playground", "spec", "search"],
+        &["program", "host", "file", "runner", "apache", "application", "playground", "spec", "campaign"],
     ),
-    ("scenarios", &["program", "file", "runner", "spec", "search", "cli"]),
+    ("scenarios", &["program", "file", "runner", "spec", "campaign", "cli"]),
 ];
 
 /// Crates that may only use these external dependencies.

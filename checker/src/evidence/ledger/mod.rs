@@ -1,7 +1,7 @@
 //! The list of what a run lost in ways that Kafka allows.
 //!
 //! The white box writes an entry when it has observed a loss, never because one was possible. `index/allowances.rs` finds the
-//! records and requests that an entry concerns, and `lineage/reach.rs` the promises that a loss ends.
+//! records and requests that an entry concerns, and `log_history/reach.rs` the promises that a loss ends.
 
 mod reason;
 

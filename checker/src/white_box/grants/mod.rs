@@ -16,7 +16,7 @@ use crate::evidence::grant::{Grant, LogEnd};
 use crate::evidence::history::SimTime;
 use crate::evidence::rule::Rule;
 use crate::findings::Checked;
-use crate::lineage::recent::Recent;
+use crate::log_history::recent::Recent;
 use crate::registry::RIGHT_TO_SEND;
 use crate::verdict::about;
 use broker_types::lean::{LeanMap, LeanSet};

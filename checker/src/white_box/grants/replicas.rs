@@ -4,7 +4,7 @@ use super::WhiteBox;
 use crate::evidence::calls::Call;
 use crate::evidence::grant::LogEnd;
 use crate::findings::{Checked, ensure};
-use crate::lineage::replica::Bounds;
+use crate::log_history::replica::Bounds;
 use broker_types::{LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition};
 
 fn describe((epoch, end): LogEnd) -> String {

@@ -2,7 +2,7 @@
 //! the leader's log, and with the log of the coordinator.
 
 use super::WhiteBox;
-use crate::steps::shares::{records, stored};
+use crate::invariants::shares::{records, stored};
 use broker_types::observation::{ShareChanged, ShareEvent, ShareKey, Unlock};
 use broker_types::{CoordinatorKind, NodeId, Offset};
 use std::ops::Range;

@@ -1,97 +1,334 @@
-//! One run of a command inside the simulated world, from its plan to its report. [`crate::serve`] does the same in real time, and
-//! [`crate::outside::guests`] is the half inside the world.
+//! An application inside the simulated world. Each instance of its command or its services is a guest on a host of its own.
+//!
+//! [`Guests`] does for the bridge what the event loop of [`crate::real_time`] does in real time: it has the processes and their sockets. A
+//! guest finds the brokers on its loopback interface, as under `trial serve`. Each such connection ends in the bridge, whose link
+//! continues it from the guest's host, so that faults of that host hit it.
 
-mod inputs;
+mod application;
+mod compose;
+mod environment;
+mod host_names;
+mod images;
+mod instance;
+mod network;
+mod replay_inputs;
+pub mod run;
+mod setup;
+mod system;
 
-use crate::outside::guests::{AGENT, Application, FIRST_PORT};
-use crate::outside::{ClientSetup, Conversations, Ending, Finished, Outside};
-use reports::guests::Guests;
-use scenarios_file::{Action, Scenario, Step};
-use scenarios_machine::Machine;
-use scenarios_runner::cluster::NodeSoftware;
-use scenarios_runner::logs;
-use scenarios_runner::run::Options;
-use sim_guest::RealFiles;
-use std::path::PathBuf;
-use std::sync::Arc;
+pub use crate::services::member::{Member, Role};
+pub(crate) use crate::services::member::{READY_TIME, WARMING_UP, in_shell};
+use application::RUNS;
+pub use application::{Application, COMMAND_OPTIONS, CommandOptions, Compose, ContainerFlags};
+pub use compose::read_compose;
+pub(crate) use environment::AGENT;
+pub use environment::read_disk;
+pub(crate) use images::beside;
+pub use images::resolve_images;
+pub use system::{System, read_system};
 
-/// Returns whether guests find the Java agent.
-fn provide_agent(machine: &Machine) -> bool {
-    if !machine.is_bundle()
-        && let Ok(jar) = scenarios_agent::jar()
-    {
-        machine.mount(AGENT, jar);
-    }
-    machine.status(AGENT.as_ref()).is_ok()
+use super::{Exit, Order, Output};
+use crate::activity::printed_output::Printing;
+use crate::connection::authentication::{Authenticator, MAX_CONNECTIONS};
+use crate::connection::link::Surroundings;
+use broker_env::Connection;
+use broker_security::{Gate, TestListener};
+use broker_types::NodeId;
+use broker_types::lean::LeanMap;
+use broker_wire::Listener;
+use bytes::Bytes;
+use host_names::Directory;
+use instance::{Process, SIGKILL, Signals};
+use network::socket::{Dial, Socket};
+use setup::Prepared;
+use sim::{HostId, SimTime};
+use sim_guest::{End, Failure, Program};
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Waker};
+
+/// The port of the first broker on each instance's loopback interface.
+pub(crate) const FIRST_PORT: u16 = 9092;
+
+/// Something that the bridge has to follow. Connections have a number.
+pub(super) enum Arrival {
+    /// A client has reached a broker's port.
+    Connected,
+    /// A client was not admitted.
+    Refused(String),
+    /// A client was admitted. `onward` leads from its host to the broker.
+    Open {
+        id: u64,
+        instance: usize,
+        broker: NodeId,
+        onward: Connection,
+    },
+    Frame(u64, Bytes),
+    HungUp(u64),
+    /// The host of an instance has lost its power, and with it all connections.
+    PowerLost(usize),
+    Started {
+        instance: usize,
+        is_first: bool,
+    },
+    /// An instance listens on this port.
+    Listens(usize, u16),
+    /// The health check of an instance has passed, or how it has failed.
+    Health(usize, Result<(), String>),
+    Exited(usize, Exit),
+    Failed(usize, Failure),
 }
 
-pub fn run(
-    application: &Arc<Application>,
-    scenario: &Scenario,
-    seed: u64,
-    options: &Options,
-    software: Arc<dyn NodeSoftware>,
-    machine: &Machine,
-) -> Finished {
-    application.register_secrets();
-    let own = &application.options;
-    let plan = ClientSetup {
-        ports: (FIRST_PORT..).take(scenario.cluster.brokers as usize).collect(),
-        wall_ms: own.date.millis,
-        has_command: true,
-        restarts: own.restarts,
-        max_bytes: own.max_bytes,
-        goal: own.goal.clone(),
-    };
-    let has_delays = |step: &Step| matches!(&step.action, Action::SlowCommand(fault) if fault.threads.delays.is_some());
-    let has_agent = scenario.steps.iter().any(has_delays) && provide_agent(machine);
-    let application = Arc::new(Application { has_agent, machine: machine.clone(), ..Application::clone(application) });
-    let is_readable =
-        |file: &&PathBuf| file.is_file() || !file.exists() && !file.starts_with("/proc") && !file.starts_with("/dev");
-    application.descriptions().iter().filter(is_readable).for_each(|file| drop(machine.content(file)));
+/// What processes leave for the bridge.
+#[derive(Default)]
+struct Mail {
+    dials: Vec<Dial>,
+    arrivals: Vec<Arrival>,
+    ends: Vec<(usize, End)>,
+    bridge: Option<Waker>,
+}
 
-    let outside = Outside::of_guests(plan, application.clone());
-    outside.activity().output.file =
-        options.guest_logs.as_ref().and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG)));
-    let (mut report, checkpoints) = scenarios_runner::run::run_with(scenario, seed, options, software, outside.clone());
-    let activity = std::mem::take(&mut *outside.activity());
+#[derive(Clone, Default)]
+struct Mailbox(Arc<Mutex<Mail>>);
 
-    report.timeline.met_work = Some(activity.profile.met(&report.timeline.faults));
-    application.compose.assumptions.iter().for_each(|assumption| report.timeline.assume(assumption.clone()));
-    if !has_agent && activity.notices.files.iter().any(|file| file.ends_with("libjvm.so")) {
-        let text = "A run without delays of threads has no Java agent, and so no search for deadlocks.";
-        report.timeline.assume(reports::AssumptionKind::NotSearched.minor(text.to_owned()));
+impl Mailbox {
+    fn post(&self, add: impl FnOnce(&mut Mail)) {
+        let mut mail = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        add(&mut mail);
+        mail.bridge.take().into_iter().for_each(Waker::wake);
     }
 
-    let mut guests = Guests::default();
-    (guests.instances, guests.notices) =
-        (own.instances, activity.notices.texts(activity.ending.as_ref().is_some_and(Ending::is_failure)));
-    (guests.has_forced_switch, guests.events) = (activity.notices.has_forced_switch, activity.events);
-    // Such a run is not stored.
-    if !options.without_observations {
-        guests.inputs = application.inputs(&activity.notices.files);
+    fn take(&self, cx: &Context<'_>) -> Mail {
+        let empty = Mail { bridge: Some(cx.waker().clone()), ..Mail::default() };
+        std::mem::replace(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner), empty)
     }
-    let log = activity.output.finish(&mut guests);
-    report.timeline.guests = Some(guests);
+}
 
-    let mut conversations = Conversations::new();
-    for (ends, counts) in &activity.conversations {
-        let (Some(client), Some(server)) = (&application.members[ends.0].service, &application.members[ends.1].service)
-        else {
-            continue;
+struct Instance {
+    host: HostId,
+    program: Program,
+    /// The files of its container.
+    root: Option<Arc<scenarios_host::images::Root>>,
+    has_started: bool,
+    /// Whether the next process of the instance starts in a new container.
+    is_replaced: bool,
+    /// Of its process, while it has one.
+    signals: Option<Signals>,
+    /// When SIGKILL follows SIGTERM.
+    kill_at: Option<SimTime>,
+}
+
+pub(super) struct Guests {
+    instances: Vec<Instance>,
+    directory: Arc<Directory>,
+    authenticator: Arc<Authenticator>,
+    mailbox: Mailbox,
+    sockets: LeanMap<u64, Socket>,
+    last_id: u64,
+    machine: scenarios_host::machine::Machine,
+}
+
+impl Guests {
+    /// # Errors
+    /// The index of a member that cannot start, and why.
+    pub(super) async fn new(around: &Surroundings, application: &Application) -> Result<Self, (usize, String)> {
+        let (Application { members, options, .. }, ports) = (application, &around.outside.plan.ports);
+        let hosts: Vec<HostId> =
+            around.scene.shared.mailbox(|mailbox| mailbox.instances.iter().map(|one| one.host).collect());
+        let mut output = Printing::new(members);
+        output.file = around.outside.activity().output.file.take();
+        around.outside.activity().output = output;
+
+        let clash = members.iter().enumerate().find_map(|(index, member)| {
+            Some((index, member.port.filter(|port| member.container.is_none() && ports.contains(port))?))
+        });
+        if let Some((index, port)) = clash {
+            return Err((index, format!("port {port} is used twice, also by a broker")));
+        }
+        if let Some(path) = &application.prepared {
+            let prepared = Prepared::load(path)
+                .map_err(|error| (0, format!("the result of the setup cannot be read: {error}")))?;
+            application.machine.include(&prepared.seen);
+            take_over(around, &hosts, &prepared).map_or(Ok(()), Err)?;
+        }
+
+        let (authenticator, listener) = admission(around, application).await.map_err(|why| (0, why))?;
+        let listener = (options.tls || !options.users.is_empty()).then_some(&listener);
+        let directory = Directory::new(members, hosts.iter().map(|host| around.world.ip(*host)).collect());
+        let instances = hosts.into_iter().enumerate().map(|(index, host)| {
+            let program = environment::program(application, (&directory, index), ports, listener);
+            let agent = Vec::from_iter(application.has_agent.then_some(AGENT));
+            let root = members[index].root(&application.machine, &agent).map_err(|why| (index, why))?;
+            Ok(Instance { host, program, root, has_started: false, is_replaced: false, signals: None, kill_at: None })
+        });
+        Ok(Guests {
+            instances: instances.collect::<Result<_, _>>()?,
+            directory: Arc::new(directory),
+            authenticator: Arc::new(authenticator),
+            mailbox: Mailbox::default(),
+            sockets: LeanMap::new(),
+            last_id: 0,
+            machine: application.machine.clone(),
+        })
+    }
+
+    pub(super) fn ports_of(&self, index: usize) -> Vec<String> {
+        self.directory.listeners().iter().filter(|(host, _)| *host == index).map(|(_, port)| port.to_string()).collect()
+    }
+
+    /// Executes the outputs of the bridge, and returns what has happened since the last call.
+    pub(super) fn exchange(
+        &mut self,
+        around: &Surroundings,
+        outputs: Vec<Output>,
+        cx: &mut Context<'_>,
+    ) -> Vec<Arrival> {
+        let mut arrivals = Vec::new();
+        for output in outputs {
+            match output {
+                Output::Frame(id, frame) => self.sockets.get_mut(&id).into_iter().for_each(|to| to.send(frame.clone())),
+                Output::Taken(id, bytes) => self.sockets.get_mut(&id).into_iter().for_each(|from| from.taken(bytes)),
+                Output::Close(id) => self.sockets.get_mut(&id).into_iter().for_each(Socket::end),
+                Output::Order(index, order) => self.apply(around, index, order, &mut arrivals),
+                Output::Ready | Output::Answer(..) => {}
+            }
+        }
+        for index in 0..self.instances.len() {
+            if self.instances[index].kill_at.take_if(|at| *at <= around.world.now()).is_some() {
+                self.apply(around, index, Order::Kill, &mut arrivals);
+            }
+        }
+        let Mail { dials, arrivals: posted, ends, .. } = self.mailbox.take(cx);
+        arrivals.extend(posted);
+        for dial in dials {
+            if self.sockets.len() < MAX_CONNECTIONS {
+                self.last_id += 1;
+                self.sockets.insert(self.last_id, Socket::new(dial));
+            } else {
+                dial.guest.complete(Err(std::io::ErrorKind::ConnectionRefused.into()));
+                arrivals.push(Arrival::Refused(format!("was refused at the limit of {MAX_CONNECTIONS} connections")));
+            }
+        }
+        self.sockets.retain(|id, socket| socket.advance(*id, &self.authenticator, cx, &mut arrivals));
+        ends.into_iter().for_each(|(index, end)| self.ended(around, index, end, &mut arrivals));
+        arrivals
+    }
+
+    fn apply(&mut self, around: &Surroundings, index: usize, order: Order, arrivals: &mut Vec<Arrival>) {
+        let (world, instance) = (&around.world, &mut self.instances[index]);
+        match order {
+            Order::Start => {
+                arrivals.push(Arrival::Started {
+                    instance: index,
+                    is_first: !std::mem::replace(&mut instance.has_started, true),
+                });
+                self.start(around, index);
+            }
+            Order::Pause => drop(world.pause(instance.host)),
+            Order::Resume => drop(world.resume(instance.host)),
+            Order::Kill | Order::Terminate(_) | Order::Replace(_) => {
+                let Some(signals) = &instance.signals else { return };
+                signals.send(if order == Order::Kill { SIGKILL } else { self.directory.members[index].stop_signal() });
+                instance.is_replaced |= matches!(order, Order::Replace(_));
+                instance.kill_at = match order {
+                    Order::Terminate(grace) | Order::Replace(grace) => Some(world.now() + grace),
+                    _ => None,
+                };
+                world.resume(instance.host);
+            }
+            Order::PowerOff => {
+                world.power_loss(instance.host);
+                self.mailbox.post(|mail| mail.dials.retain(|dial| dial.instance != index));
+                self.sockets.retain(|_, socket| socket.instance != index);
+                arrivals.push(Arrival::PowerLost(index));
+                self.ended(around, index, End::Signaled(SIGKILL), arrivals);
+            }
+        }
+    }
+
+    fn start(&mut self, around: &Surroundings, index: usize) {
+        if self.directory.members[index].role == Role::Check {
+            environment::copy_for_check(
+                &around.world,
+                self.instances[index].host,
+                self.instances[..index].iter().map(|other| (other.host, other.root.is_some())),
+            );
+        }
+
+        let world = &around.world;
+        let Instance { host, program, root, is_replaced, signals, .. } = &mut self.instances[index];
+        world.start(*host);
+        // The last process may have ended just before a pause.
+        world.resume(*host);
+        let process = Process {
+            instance: index,
+            world: world.clone(),
+            host: *host,
+            env: world.env(*host).expect("just started"),
+            brokers: around
+                .scene
+                .shared
+                .mailbox(|mailbox| mailbox.ports.iter().map(|(node, port)| (*port, *node)).collect()),
+            directory: self.directory.clone(),
+            outside: around.outside.clone(),
+            scene: around.scene.clone(),
+            mailbox: self.mailbox.clone(),
+            machine: self.machine.clone(),
+            root: root.clone(),
+            is_new: std::mem::take(is_replaced),
+            agent: scenarios_runner::cluster::software::agent_threads::AgentLink::new(
+                *host,
+                self.directory.members[index].name.clone(),
+            ),
+            signals: signals.insert(Signals::default()).clone(),
         };
-        let (sums, counts) = (
-            conversations.entry((client.clone(), server.clone())).or_default(),
-            activity.busy_conversations.get(ends).unwrap_or(counts),
-        );
-        *sums = [sums[0] + counts[0], sums[1] + counts[1]];
+        world.spawn_on(*host, "guest", Box::pin(process.run(program.clone())));
     }
-    Finished {
-        requests: activity.requests,
-        conversations,
-        profile: activity.profile,
-        results: activity.results,
-        log,
-        ..(report, checkpoints).into()
+
+    fn ended(&mut self, around: &Surroundings, index: usize, end: End, arrivals: &mut Vec<Arrival>) {
+        let instance = &mut self.instances[index];
+        instance.kill_at = None;
+        self.directory.listeners().retain(|(host, _)| *host != index);
+        around.outside.activity().output.end_line(index);
+        let had_process = instance.signals.take().is_some();
+        arrivals.extend(match end {
+            End::Exited(code) => had_process.then(|| Arrival::Exited(index, Exit::Code(code.into()))),
+            End::Signaled(signal) => had_process.then(|| Arrival::Exited(index, Exit::Signal(signal.into()))),
+            End::Failed(failure) => Some(Arrival::Failed(index, failure)),
+            other => Some(Arrival::Failed(index, Failure::Lost(format!("{other:?}")))),
+        });
     }
+
+    /// Reports the processes that a panic of the simulation has ended with their hosts.
+    pub(super) fn panicked(&self, around: &Surroundings) -> impl Iterator<Item = Arrival> {
+        let has_panicked = |one: &Instance| around.world.state(one.host) == sim::ProcessState::Panicked;
+        let lost = self.instances.iter().enumerate().filter(move |(_, one)| one.signals.is_some() && has_panicked(one));
+        lost.map(|(index, _)| Arrival::Failed(index, Failure::Lost("it panicked".to_owned())))
+    }
+}
+
+/// What admits clients, and their settings.
+async fn admission(around: &Surroundings, application: &Application) -> Result<(Authenticator, TestListener), String> {
+    let users = application.users();
+    let hosts: Vec<&str> = application.members[0].brokers.iter().map(|(host, _)| host.as_str()).collect();
+    let certificates = application.options.tls.then(|| network::tls::certificates(&hosts)).transpose()?;
+    let listener = TestListener::with_certificates(certificates, &users, Path::new(environment::SETTINGS))?;
+    let settings = listener.settings().map_err(|error| error.to_string())?;
+    let gate = Gate::with_provider(around.env.disk(), Listener::Broker, &settings, network::tls::provider()).await;
+    Ok((Authenticator::new(around.env.clone(), gate.map_err(|error| error.to_string())?, &users), listener))
+}
+
+/// Gives the hosts what their setups have left. Returns the index of a member whose setup has failed, and how.
+fn take_over(around: &Surroundings, hosts: &[HostId], prepared: &Prepared) -> Option<(usize, String)> {
+    let (mut activity, start) = (around.outside.activity(), checker::SimTime(0));
+    prepared.assertions.iter().for_each(|(writer, bytes)| activity.assertions.write(*writer, start, bytes));
+    for (index, host) in hosts.iter().enumerate() {
+        environment::fill_disk(&around.world, *host, &prepared.disks[index]);
+        activity.output.write(index, start, &prepared.outputs[index]);
+        activity.output.end_line(index);
+        activity.assertions.close(index, start);
+    }
+    activity.notices.files.extend(prepared.files.iter().map(Into::into));
+    activity.notices.has_forced_switch = prepared.has_forced_switch;
+    prepared.failure.clone()
 }

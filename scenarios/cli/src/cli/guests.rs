@@ -4,7 +4,7 @@ use super::goal::{FeedArgs, ProgramArgs};
 use super::outside::{HostArgs, first_given, parse_copies, parse_size, parse_time_limit, parse_topic};
 use super::{ApplicationArgs, Expectation, SettingArgs};
 use clap::Args;
-use scenarios_application::outside::guests::CommandOptions;
+use scenarios_application::simulated::CommandOptions;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -39,7 +39,7 @@ pub(crate) struct GuestArgs {
     /// The number of input records to generate if --input is not given. Use 0 if the application produces its own
     /// input. Default: 300.
     #[arg(long, value_name = "N", requires = "fed", conflicts_with = "input")]
-    #[arg(value_parser = clap::value_parser!(u32).range(..=scenarios_application::outside::MAX_RECORDS as i64))]
+    #[arg(value_parser = clap::value_parser!(u32).range(..=scenarios_application::MAX_RECORDS as i64))]
     records: Option<u32>,
     /// Restarts each failed instance up to N times, as a supervisor would. Default: 0.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(..=100))]

@@ -178,7 +178,7 @@ pub struct ApplicationArgs {
     /// The number of input records to generate if --input is not given. Use 0 if the application produces its own
     /// input. Default: 300.
     #[arg(long, value_name = "N", requires = "fed", conflicts_with = "input")]
-    #[arg(value_parser = clap::value_parser!(u32).range(..=scenarios_application::outside::MAX_RECORDS as i64))]
+    #[arg(value_parser = clap::value_parser!(u32).range(..=scenarios_application::MAX_RECORDS as i64))]
     pub records: Option<u32>,
     /// Restarts a failed application up to N times, as a supervisor would.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=100))]
@@ -216,7 +216,7 @@ pub(crate) struct HostArgs {
     /// The simulated date for the run and its setup commands: `2026-03-01`, `2026-03-01T23:59:00Z`. Default: the latest
     /// timestamp in the input, or noon UTC on 2026-01-01.
     #[arg(long)]
-    pub(crate) date: Option<scenarios_application::outside::Date>,
+    pub(crate) date: Option<scenarios_application::Date>,
 }
 
 pub(super) fn first_given<const N: usize>(flags: [(&'static str, bool); N]) -> Option<&'static str> {
@@ -262,14 +262,14 @@ pub(super) fn parse_copies(text: &str) -> Result<(String, String), String> {
 
 pub(super) fn parse_time_limit(text: &str) -> Result<Duration, String> {
     Some(parse_limit(text)?)
-        .filter(|time| *time <= scenarios_application::outside::MAX_TIME_LIMIT)
+        .filter(|time| *time <= scenarios_application::MAX_TIME_LIMIT)
         .ok_or_else(|| "the maximum is 12h".to_owned())
 }
 
 pub(super) fn parse_size(text: &str) -> Result<scenarios_file::Bytes, String> {
     let size: scenarios_file::Bytes = text.parse()?;
     Some(size)
-        .filter(|size| (1 << 20..=scenarios_application::outside::MAX_SIZE).contains(&size.0))
+        .filter(|size| (1 << 20..=scenarios_application::MAX_SIZE).contains(&size.0))
         .ok_or_else(|| "expected 1MiB to 16GiB".to_owned())
 }
 

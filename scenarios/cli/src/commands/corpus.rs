@@ -2,8 +2,8 @@
 
 use super::{INVALID_FILE, TRY_AGAIN};
 use reports::text::counted;
-use scenarios_search::corpus::{self, Search};
-use scenarios_search::explore::Plan;
+use scenarios_campaign::corpus::{self, Search};
+use scenarios_campaign::explore::Plan;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

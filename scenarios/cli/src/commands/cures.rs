@@ -8,10 +8,10 @@ use crate::cli::cures::CureArgs;
 use crate::cli::{BrokerArgs, Common, Format};
 use reports::account::Account;
 use reports::experiments::{self, Experiment, Runs, Tried};
-use scenarios_application::outside::Finished;
+use scenarios_application::Finished;
+use scenarios_campaign::explore::{Executor, Named, Plan, Record, Repeated, Scenarios, Summary};
 use scenarios_file::{Action, ExpectedVerdict, Overrides, Scenario};
-use scenarios_runner::run::{MAX_MEMORY, Options, schedule};
-use scenarios_search::explore::{Executor, Named, Plan, Record, Repeated, Scenarios, Summary};
+use scenarios_runner::phases::{MAX_MEMORY, Options, schedule};
 use scenarios_spec::RunSpec;
 use std::io::Write;
 use std::path::Path;
@@ -49,7 +49,7 @@ pub(super) fn cures(folder: &Path, args: &CureArgs, common: &Common) -> Result<(
     }
     let mut sides = vec![base.clone()];
     for experiment in &mut experiments {
-        let edited = scenarios_runner::cures::edited(experiment.cure, &base);
+        let edited = scenarios_runner::fixes::edited(experiment.cure, &base);
         match edited.map_or_else(|| cured(&base, &experiment.settings), Ok) {
             Ok(scenario) => sides.push(scenario),
             Err(why) => experiment.runs = Err(why),
@@ -74,7 +74,7 @@ fn offered(account: &Account, scenario: &Scenario) -> Vec<Experiment> {
         for &cure in entry.causes.iter().flat_map(|cause| &cause.cures) {
             if let Some(known) = all.iter_mut().find(|known| known.cure == cure) {
                 known.kinds.push(entry.kind);
-            } else if let Some(settings) = scenarios_runner::cures::settings(cure, entry, scenario) {
+            } else if let Some(settings) = scenarios_runner::fixes::settings(cure, entry, scenario) {
                 all.push(Experiment { cure, settings, kinds: vec![entry.kind], runs: Ok(Runs::new()) });
             }
         }

@@ -16,11 +16,11 @@ use execute::{Execution, signal_code};
 use keep::Keeper;
 use reports::text::counted;
 use scenarios_apache::{MAX_NODES, NODE_BYTES};
-use scenarios_application::outside::guests::Application;
+use scenarios_application::simulated::Application;
+use scenarios_campaign::corpus::Search;
+use scenarios_campaign::explore::shard::{Header, Writer};
+use scenarios_campaign::explore::{Executor, Named, Plan, Record, Repeated, Scenarios, Source, Summary, crash_points};
 use scenarios_file::Scenario;
-use scenarios_search::corpus::Search;
-use scenarios_search::explore::shard::{Header, Writer};
-use scenarios_search::explore::{Executor, Named, Plan, Record, Repeated, Scenarios, Source, Summary, crash_points};
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -211,7 +211,7 @@ fn announce(plan: &Plan, earlier: u64) {
 
 /// `trial worker`.
 pub(super) fn worker() -> Result<(), ExitCode> {
-    scenarios_search::explore::worker::serve().map_err(|error| {
+    scenarios_campaign::explore::worker::serve().map_err(|error| {
         eprintln!("trial: {error}");
         ExitCode::from(USAGE)
     })
@@ -228,7 +228,7 @@ pub(super) fn jobs_for<'a>(
     scenarios: impl Iterator<Item = &'a Scenario>,
 ) -> usize {
     let nodes = |one: &Scenario| {
-        if one.name == scenarios_search::swarm::NAME { MAX_NODES } else { one.cluster.node_ids().count() }
+        if one.name == scenarios_campaign::swarm::NAME { MAX_NODES } else { one.cluster.node_ids().count() }
     };
     let jvms = scenarios.filter(|one| one.cluster.software.apache.is_some()).map(nodes).max().unwrap_or(0);
     let (wanted, each) = (jobs(requested), jvms as u64 * NODE_BYTES);

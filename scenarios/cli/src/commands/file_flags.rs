@@ -5,7 +5,7 @@ use crate::cli::{Cli, GuestArgs, ProgramArgs};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
-use scenarios_application::outside::guests::read_system;
+use scenarios_application::simulated::read_system;
 use std::ffi::OsString;
 use std::path::Path;
 

@@ -3,8 +3,8 @@
 use super::INVALID_FILE;
 use super::settings::{read_file, refuse, software_of};
 use crate::cli::{BrokerArgs, GateArgs};
+use scenarios_campaign::explore::gate::{Accepted, Gate};
 use scenarios_file::Tuning;
-use scenarios_search::explore::gate::{Accepted, Gate};
 use std::path::Path;
 use std::process::ExitCode;
 

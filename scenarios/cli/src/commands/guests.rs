@@ -7,11 +7,11 @@ use super::selection::load_scenario_for;
 use super::{INVALID_FILE, TRY_AGAIN, color};
 use crate::cli::{ApplicationArgs, Common, GuestArgs, HostArgs, ProgramArgs};
 use broker_security::{TestListener, TestUser};
-use scenarios_application::outside::Date;
-use scenarios_application::outside::guests::{Application, CommandOptions, Compose, ContainerFlags, Member, Role};
+use scenarios_application::Date;
+use scenarios_application::simulated::{Application, CommandOptions, Compose, ContainerFlags, Member, Role};
 use scenarios_file::{Action, ClientKind, Loaded, Scenario};
-use scenarios_machine::Machine;
-use scenarios_machine::bundle::Bundle;
+use scenarios_host::machine::Machine;
+use scenarios_host::machine::bundle::Bundle;
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
@@ -144,7 +144,7 @@ pub(super) fn scenario(named: &str, application: &Application, common: &Common) 
 }
 
 pub(super) fn load(named: &str, application: &Application, common: &Common) -> Result<Loaded, ExitCode> {
-    if named == scenarios_search::swarm::NAME && !Path::new(named).is_file() {
+    if named == scenarios_campaign::swarm::NAME && !Path::new(named).is_file() {
         return Err(refuse("the swarm takes no command; `hunt --simulated` injects faults into an application"));
     }
     load_scenario_for(ClientKind::Guests(application.options.instances), named, color(common))

@@ -3,7 +3,7 @@
 use super::{INVALID_FILE, refuse};
 use crate::cli::{ApplicationArgs, Expectation, InputFormat};
 use bytes::Bytes;
-use scenarios_application::outside::{
+use scenarios_application::{
     Details, Feed, Goal, Guarantee, MAX_RECORDS, MAX_TIME_LIMIT, generated_records, is_of_kcat, read_json_records,
     read_records,
 };

@@ -9,10 +9,10 @@ use super::{TRY_AGAIN, color, progress, refuse};
 use crate::cli::{Common, Format, MutantsArgs, Progress, SettingArgs};
 use reports::text::counted;
 use scenarios_apache::{Apache, Mutant};
+use scenarios_campaign::explore::{Named, in_parallel};
+use scenarios_campaign::mutants::{Campaign, Report, Selection, Store};
 use scenarios_file::NO_MUTANT;
 use scenarios_runner::bench::real_time;
-use scenarios_search::explore::{Named, in_parallel};
-use scenarios_search::mutants::{Campaign, Report, Selection, Store};
 use std::io::{self, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ impl Pace {
 
 fn scenarios(args: &MutantsArgs, settings: &Settings, common: &Common) -> Result<Vec<Named>, ExitCode> {
     if args.scenarios.is_empty() {
-        return Ok(scenarios_search::verify::kafka_scenarios(&settings.software));
+        return Ok(scenarios_campaign::verify::kafka_scenarios(&settings.software));
     }
 
     let mut all: Vec<Named> = Vec::new();

@@ -1,7 +1,7 @@
 //! `trial learn --play`, and the hidden commands behind it.
 
 use crate::lessons::{self, Lesson, lesson};
-use scenarios_application::serve::serve_playground;
+use scenarios_application::real_time::serve_playground;
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;

@@ -7,10 +7,10 @@ use crate::cli::{Common, Format, Progress, RunArgs};
 use checker::Verdict;
 use reports::RunReport;
 use reports::text::{number, seconds};
+use scenarios_campaign::explore::{Done, Ending, Summary};
+use scenarios_campaign::swarm;
 use scenarios_program::shell::{program, quote_path};
-use scenarios_runner::run::{Options, Phase, Status};
-use scenarios_search::explore::{Done, Ending, Summary};
-use scenarios_search::swarm;
+use scenarios_runner::phases::{Options, Phase, Status};
 use scenarios_spec::RunSpec;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -94,7 +94,7 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
 
     publish(&finished.report, common, (!args.no_files).then_some(&out), scenarios_runner::bench::real_time() - begun);
     if let Some(file) = &args.checkpoints
-        && let Err(error) = std::fs::write(file, scenarios_search::rerun::checkpoints_text(&finished.checkpoints))
+        && let Err(error) = std::fs::write(file, scenarios_campaign::rerun::checkpoints_text(&finished.checkpoints))
     {
         eprintln!("trial: {}: {error}", file.display());
     }
@@ -112,7 +112,7 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
                 outln!("Kafka's log  {}", out.join(recorded::KAFKA_LOG).display());
             }
             if report.exit_code() == super::VIOLATED
-                && let Some(test) = scenarios_search::fixes::FixTest::of(&spec)
+                && let Some(test) = scenarios_campaign::fixes::FixTest::of(&spec)
             {
                 outln!("Test a fix   {}", test.line(0, 0));
             }

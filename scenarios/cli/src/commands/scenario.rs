@@ -4,7 +4,7 @@ use super::listing::list;
 use super::settings::Settings;
 use super::{INVALID_FILE, NOTHING_SELECTED, color};
 use crate::cli::{Common, Format, ScenarioCommand};
-use scenarios_search::swarm;
+use scenarios_campaign::swarm;
 use std::io::Write;
 use std::process::ExitCode;
 

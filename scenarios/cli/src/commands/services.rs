@@ -3,10 +3,10 @@
 
 use super::INVALID_FILE;
 use crate::cli::ProgramArgs;
-use scenarios_application::outside::guests::{Compose, Member, read_compose, read_system, resolve_images};
+use scenarios_application::simulated::{Compose, Member, read_compose, read_system, resolve_images};
 use scenarios_file::MAX_FILE_BYTES;
-use scenarios_machine::Place;
-use scenarios_machine::bundle::Bundle;
+use scenarios_host::machine::Place;
+use scenarios_host::machine::bundle::Bundle;
 use sim_guest::{LocalFiles, RealFiles};
 use std::io::{self, Read};
 use std::path::Path;

@@ -3,11 +3,11 @@
 use super::{INVALID_FILE, USAGE};
 use crate::cli::{BrokerArgs, SettingArgs};
 use scenarios_apache::{Apache, Unavailable};
-use scenarios_application::outside::guests::Application;
+use scenarios_application::simulated::Application;
 use scenarios_file::{Bytes, Config, MAX_FILE_BYTES, Overrides, Scenario};
 use scenarios_file::{Software, Tuning};
-use scenarios_machine::Machine;
-use scenarios_runner::run::{MAX_MEMORY, refused_workloads, unmet_needs};
+use scenarios_host::machine::Machine;
+use scenarios_runner::phases::{MAX_MEMORY, refused_workloads, unmet_needs};
 use std::io::Error;
 use std::path::Path;
 use std::process::ExitCode;
@@ -70,7 +70,7 @@ impl Settings {
     /// The exit code, after the error was printed.
     pub(super) fn kept_by_swarm(&self) -> Result<Option<&Config>, ExitCode> {
         let Some(kept) = self.overrides.kept_by_swarm() else { return Ok(None) };
-        if scenarios_search::swarm::can_keep(&self.software, kept) {
+        if scenarios_campaign::swarm::can_keep(&self.software, kept) {
             return Ok(Some(kept));
         }
         let why = "no generated scenario (at most 5 brokers) can run with these settings; try them with `trial run leader-crash`";
@@ -190,7 +190,7 @@ pub(super) fn software_of(
 
 /// A file with the name of the swarm wins.
 pub(super) fn is_swarm(named: &str) -> bool {
-    named == scenarios_search::swarm::NAME && !Path::new(named).is_file()
+    named == scenarios_campaign::swarm::NAME && !Path::new(named).is_file()
 }
 
 pub(super) fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {

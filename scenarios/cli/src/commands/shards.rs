@@ -1,9 +1,9 @@
 //! Opens the file of a shard for `explore`, `hunt` and `verify`.
 
 use crate::cli::{CiArgs, Common};
-use scenarios_machine::Dependency;
-use scenarios_search::explore::Record;
-use scenarios_search::explore::shard::{Call, Header, Writer};
+use scenarios_campaign::explore::Record;
+use scenarios_campaign::explore::shard::{Call, Header, Writer};
+use scenarios_host::machine::Dependency;
 use scenarios_spec::ClientSpec;
 use std::path::Path;
 use std::process::ExitCode;

@@ -8,9 +8,9 @@ use super::settings::Settings;
 use super::signals::signals;
 use super::{INCONCLUSIVE, NOTHING_SELECTED, USAGE, color, guests, progress};
 use crate::cli::{Common, Format, GuestArgs, Progress, ShrinkArgs};
-use scenarios_application::outside::guests::Application;
+use scenarios_application::simulated::Application;
+use scenarios_campaign::shrink::{FILE, Job, NotShrunk, Shrunk, Size};
 use scenarios_file::Scenario;
-use scenarios_search::shrink::{FILE, Job, NotShrunk, Shrunk, Size};
 use scenarios_spec::RunSpec;
 use std::io::Write;
 use std::path::PathBuf;
@@ -41,7 +41,7 @@ pub(super) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode>
     let mut saved = None;
     let spec = RunSpec { clients: application.into(), bug, ..RunSpec::new(&args.scenario, scenario.clone(), seed) };
     let job = Job { spec: &spec, jobs: jobs_for(args.jobs, [&scenario].into_iter()), runs: args.runs };
-    let result = scenarios_search::shrink::shrink(&job, &mut |best| {
+    let result = scenarios_campaign::shrink::shrink(&job, &mut |best| {
         // Each improvement is saved, because a second signal ends the process at once.
         if saved.replace(best.scenario.clone()).as_ref() != Some(&best.scenario) && best.save(&dir).is_err() {
             return false;
@@ -72,7 +72,7 @@ pub(super) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode>
 /// Whether the argument is the folder of a run, and not a scenario.
 pub(super) fn names_a_run(named: &str) -> bool {
     folder_of(named.as_ref()).is_dir()
-        && named != scenarios_search::swarm::NAME
+        && named != scenarios_campaign::swarm::NAME
         && scenarios_file::find(named).is_none()
 }
 
@@ -117,7 +117,7 @@ fn failing_run(
         None => load_or_draw(&args.scenario, args.seed, &settings, color(common))?.scenario,
     };
     // Without a seed, the swarm has drawn a random one.
-    let own_seed = scenario.run.seed.filter(|_| args.scenario != scenarios_search::swarm::NAME);
+    let own_seed = scenario.run.seed.filter(|_| args.scenario != scenarios_campaign::swarm::NAME);
     let seed = args.seed.or(own_seed).ok_or_else(no_seed)?;
     settings.apply(&args.scenario, &mut scenario, None)?;
     Ok((scenario, seed))

@@ -10,11 +10,13 @@ use crate::cli::{BrokerArgs, Common, Format, VerifyArgs};
 use reports::text::counted;
 use reports::verify::Verification;
 use scenarios_apache::Apache;
+use scenarios_campaign::explore::gate::Gate;
+use scenarios_campaign::explore::shard::Header;
+use scenarios_campaign::explore::{
+    Executor, Identity, Named, Plan, Record, Repeated, Source, Summary, Witness, seed_of,
+};
+use scenarios_campaign::verify::{Index, Parts, Set, outcomes_folder};
 use scenarios_file::Software;
-use scenarios_search::explore::gate::Gate;
-use scenarios_search::explore::shard::Header;
-use scenarios_search::explore::{Executor, Identity, Named, Plan, Record, Repeated, Source, Summary, Witness, seed_of};
-use scenarios_search::verify::{Index, Parts, Set, outcomes_folder};
 use scenarios_spec::{ClientSpec, RunSpec};
 use serde_json::Value;
 use std::io::{self, Write};
@@ -199,7 +201,8 @@ pub(super) fn print(verification: &Verification, mut campaign: Value, dir: Optio
             // The scenarios do not take turns, so only their names show what has run.
             let names = campaign["scenarios"].as_array().into_iter().flatten().filter_map(Value::as_str);
             let missing = names.filter(|name| !verification.campaign.scenarios.contains_key(*name));
-            campaign["scenarios_without_run"] = missing.filter(|name| *name != scenarios_search::swarm::NAME).collect();
+            campaign["scenarios_without_run"] =
+                missing.filter(|name| *name != scenarios_campaign::swarm::NAME).collect();
             outln!("{:#}", verification.json(&campaign));
         }
         Format::Junit | Format::Github => {

@@ -58,9 +58,9 @@ pub(super) fn all() -> Vec<Meaning> {
     for planted in PLANTED_BUGS {
         add(planted.bug.id(), "planted bug", format!("{}. {}", planted.title, planted.story));
     }
-    scenarios_runner::run::NODE_CHECKS
+    scenarios_runner::phases::NODE_CHECKS
         .into_iter()
-        .chain([scenarios_runner::cluster::threads::NO_DEADLOCK])
+        .chain([scenarios_runner::cluster::software::agent_threads::NO_DEADLOCK])
         .for_each(|(name, guarantee)| add(name, "check", guarantee.to_owned()));
     scenarios_apache::known_bugs().for_each(|(name, title)| add(name, "bug of Apache Kafka", title.to_owned()));
     for command in Cli::command().get_subcommands().filter(|command| !command.is_hide_set()) {

@@ -5,31 +5,31 @@ use reports::account::Kind;
 use reports::lessons::{ChoiceShown, LessonPage, Measure, RunShown, WayToPlay, page_with};
 use reports::text::seconds;
 use scenarios_file::Scenario;
-use scenarios_runner::run::Options;
+use scenarios_runner::phases::Options;
 use serde::Deserialize;
 use std::time::Duration;
 
 const FILES: [&str; 14] = [
-    include_str!("../../../lessons/1-leader-stops.toml"),
-    include_str!("../../../lessons/2-high-watermark.toml"),
-    include_str!("../../../lessons/3-acks.toml"),
-    include_str!("../../../lessons/4-min-insync-replicas.toml"),
-    include_str!("../../../lessons/5-unclean-election.toml"),
-    include_str!("../../../lessons/6-truncation.toml"),
-    include_str!("../../../lessons/7-quorum.toml"),
-    include_str!("../../../lessons/8-rebalance.toml"),
-    include_str!("../../../lessons/9-idempotence.toml"),
-    include_str!("../../../lessons/10-transactions.toml"),
-    include_str!("../../../lessons/11-compaction.toml"),
-    include_str!("../../../lessons/12-reassignment.toml"),
-    include_str!("../../../lessons/13-tiered-storage.toml"),
-    include_str!("../../../lessons/14-share-groups.toml"),
+    include_str!("../../../playground/lessons/1-leader-stops.toml"),
+    include_str!("../../../playground/lessons/2-high-watermark.toml"),
+    include_str!("../../../playground/lessons/3-acks.toml"),
+    include_str!("../../../playground/lessons/4-min-insync-replicas.toml"),
+    include_str!("../../../playground/lessons/5-unclean-election.toml"),
+    include_str!("../../../playground/lessons/6-truncation.toml"),
+    include_str!("../../../playground/lessons/7-quorum.toml"),
+    include_str!("../../../playground/lessons/8-rebalance.toml"),
+    include_str!("../../../playground/lessons/9-idempotence.toml"),
+    include_str!("../../../playground/lessons/10-transactions.toml"),
+    include_str!("../../../playground/lessons/11-compaction.toml"),
+    include_str!("../../../playground/lessons/12-reassignment.toml"),
+    include_str!("../../../playground/lessons/13-tiered-storage.toml"),
+    include_str!("../../../playground/lessons/14-share-groups.toml"),
 ];
 
 /// The number of lessons.
 pub const COUNT: usize = FILES.len();
 
-/// A file in `scenarios/lessons/`.
+/// A file in `scenarios/playground/lessons/`.
 #[derive(Clone, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct Lesson {

@@ -1,8 +1,9 @@
 //! Reads what each message of a node grants or confirms, and shows it to the judge in the moment in which it is sent.
 
-use super::frames::Message;
-use super::{Cluster, Shared, replica_files};
-use crate::recorder::moment;
+use super::{Cluster, Shared};
+use crate::history::moment;
+use crate::observers::files::replica_files;
+use crate::observers::frames::Message;
 use broker_types::{
     BrokerEpoch, CoordinatorKind, LeaderEpoch, NodeId, Offset, PartitionEpoch, ProducerEpoch, ProducerId,
     TopicIdPartition, TopicName, Uuid,
@@ -16,7 +17,7 @@ use sim::{HostId, SimTime, World};
 use std::sync::Arc;
 
 /// Whether the requests or the responses of this API can grant something.
-pub(super) fn is_evidence(api: ApiKey) -> bool {
+pub(crate) fn is_evidence(api: ApiKey) -> bool {
     use ApiKey as A;
     matches!(api, A::Fetch | A::Produce | A::Vote | A::BeginQuorumEpoch | A::EndQuorumEpoch)
         || matches!(api, A::AlterPartition | A::BrokerRegistration | A::BrokerHeartbeat | A::AllocateProducerIds)
@@ -27,7 +28,7 @@ pub(super) fn is_evidence(api: ApiKey) -> bool {
         || matches!(api, A::TxnOffsetCommit | A::SyncGroup | A::ConsumerGroupHeartbeat)
 }
 
-pub(super) struct Grants {
+pub(crate) struct Grants {
     world: World,
     shared: Arc<Shared>,
     nodes: Vec<(HostId, NodeId)>,
@@ -35,7 +36,7 @@ pub(super) struct Grants {
 }
 
 impl Grants {
-    pub(super) fn of(cluster: &Cluster) -> Self {
+    pub(crate) fn of(cluster: &Cluster) -> Self {
         let nodes = cluster.hosts.iter().map(|(node, host)| (*host, *node)).collect();
         Grants { world: cluster.world.clone(), shared: cluster.shared.clone(), nodes, voters: cluster.voters.clone() }
     }
@@ -45,20 +46,20 @@ impl Grants {
     }
 
     /// A fault drops or delays a message of this server now.
-    pub(super) fn message_hit(&self, at: SimTime, server: HostId) {
+    pub(crate) fn message_hit(&self, at: SimTime, server: HostId) {
         if let Some(node) = self.node_on(server) {
             self.shared.judge(|judge| judge.message_hit(moment(at), node));
         }
     }
 
     /// A fault holds back a message until `until`. Only messages between nodes matter for their recoveries.
-    pub(super) fn message_held(&self, from: HostId, to: HostId, until: SimTime) {
+    pub(crate) fn message_held(&self, from: HostId, to: HostId, until: SimTime) {
         if let Some((from, to)) = self.node_on(from).zip(self.node_on(to)) {
             self.shared.judge(|judge| judge.message_held(from, to, moment(until)));
         }
     }
 
-    pub(super) fn check(&self, message: &Message) -> Option<()> {
+    pub(crate) fn check(&self, message: &Message) -> Option<()> {
         let (request, server) = (message.call.request.as_deref()?, self.node_on(message.server)?);
         let (sender, grants) = match message.response {
             None => {

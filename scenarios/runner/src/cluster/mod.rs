@@ -3,63 +3,40 @@
 //! Each start of a node runs a [`NodeSoftware`]. The observations of a node go into the trace, to the judge and into the [`View`].
 //! If a node reports none, they are derived from its files and messages.
 
-pub(crate) mod capture;
-mod checkpoints;
-pub mod core;
-mod damage;
+pub(crate) mod config;
 pub mod derived;
-mod edited_files;
-mod encoding;
-pub mod events;
-pub mod failures;
-mod frames;
+mod disks;
+mod final_state;
 mod grants;
-mod group_settings;
-mod layout;
+pub(crate) mod group_members;
 pub mod mailbox;
-pub(crate) mod members;
-mod metadata_disks;
-mod node_settings;
-mod objects;
-mod own_broker;
-pub mod probes;
-mod removals;
-mod replica_files;
-pub(crate) mod requests;
-mod restarts;
-mod retries;
-mod scan;
-pub(crate) mod security;
-mod settings;
-mod signals;
-mod software;
-pub mod threads;
+pub(crate) mod network;
+pub mod software;
+pub mod state;
+pub mod surviving_core;
 mod tiers;
-pub(crate) mod traffic;
-pub mod view;
-mod wipes;
 
-pub use encoding::{OBSERVATION, decode, encode};
-pub use layout::Layout;
-pub use own_broker::OwnBroker;
-pub(crate) use replica_files::batch_end;
-pub(crate) use scan::have_same_partitions;
-pub use scan::{controllers_agree, end_state, metadata_ends};
+pub(crate) use crate::observers::files::replica_files::batch_end;
+pub use crate::observers::trace_encoding::{OBSERVATION, decode, encode};
+pub(crate) use final_state::have_same_partitions;
+pub use final_state::{controllers_agree, end_state, metadata_ends};
+pub use network::message_samples::scenery;
+pub use software::own_broker::OwnBroker;
 pub use software::{Behavior, NodeSoftware, NodeStart};
-pub use traffic::scenery;
-pub use view::{PartitionView, View};
+pub use state::layout::Layout;
+pub use state::view::{PartitionView, View};
 
-use crate::node_names::{DATA, METADATA_FOLDER, log_dir, node_name};
+use crate::node_names::{METADATA_FOLDER, log_dir, node_name};
+use crate::observers::files::metadata_disks::MetadataDisks;
 use broker_node::{Config, MetadataView};
 use broker_types::lean::{LeanCollect, LeanMap, LeanSet};
 use broker_types::observation::{Decided, HighWatermark, ReplicaState, SnapshotLoaded, SnapshotWritten};
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
 use broker_wire::records::control::VoterListener;
 use checker::{ClientFailure, Conditions, LossKind, WhiteBox};
-use members::Members;
-use metadata_disks::MetadataDisks;
-use node_settings::NodeSettings;
-use requests::RequestFaults;
+use config::node_settings::NodeSettings;
+use group_members::Members;
+use network::request_faults::RequestFaults;
 use scenarios_file::Scenario;
 use sim::{HostId, Incarnation, World};
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,7 +51,7 @@ pub struct Shared {
     inner: Mutex<Inner>,
     /// The consumers of groups.
     pub members: Members,
-    sample: traffic::Sample,
+    sample: network::message_samples::Sample,
     first_software: Arc<dyn NodeSoftware>,
     /// Is called with the time of each fact that a node reports.
     pub(crate) on_fact: OnceLock<Box<dyn Fn(sim::SimTime) + Send + Sync>>,
@@ -95,12 +72,12 @@ struct Inner {
     /// The latest state of each segment in the object store.
     segments: LeanMap<Uuid, broker_types::observation::RemoteSegmentChanged>,
     disks: MetadataDisks,
-    replays: removals::Replays,
-    stored: removals::Segments,
-    settings: settings::Settings,
+    replays: crate::observers::files::removals::Replays,
+    stored: crate::observers::files::removals::Segments,
+    settings: state::topic_settings::Settings,
     mailbox: mailbox::BridgeMailbox,
-    damaged: damage::Damage,
-    edited: edited_files::EditedFiles,
+    damaged: crate::observers::files::damaged_batches::Damage,
+    edited: disks::edited_files::EditedFiles,
     node_settings: LeanMap<NodeId, NodeSettings>,
     /// The logs that the current process of each node has opened.
     opened: LeanSet<(NodeId, TopicIdPartition)>,
@@ -109,7 +86,7 @@ struct Inner {
     /// The logs that were truncated or moved since they were opened, if the facts are derived. Apache Kafka does not
     /// erase truncated entries from the index files of an active segment.
     with_stale_indexes: LeanSet<(NodeId, TopicIdPartition)>,
-    checkpoints: LeanMap<NodeId, checkpoints::Checkpoints>,
+    checkpoints: LeanMap<NodeId, crate::observers::files::checkpoints::Checkpoints>,
     /// Batches that were sent to the name of a replaced topic, with the topic that got them, until the recorder has them.
     writes_by_name: Vec<(broker_types::TopicId, bytes::Bytes)>,
     /// Nodes whose next process cannot prove a clean shutdown of their last registration.
@@ -118,8 +95,8 @@ struct Inner {
     wiped: LeanMap<NodeId, Option<bool>>,
     /// What the probes of each running process have reported.
     probed: LeanMap<NodeId, derived::ProbedNode>,
-    threads: threads::Threads,
-    retries: retries::Retries,
+    threads: software::agent_threads::Threads,
+    retries: crate::observers::controller_retries::Retries,
     /// The controllers that have ever registered (KIP-919), and whether they have since their last start.
     registered_controllers: BTreeMap<NodeId, bool>,
     /// The levels of the features, if the facts are derived.
@@ -142,7 +119,7 @@ impl Shared {
     pub(crate) fn with_software(judge: WhiteBox, first_software: Arc<dyn NodeSoftware>) -> Arc<Self> {
         Arc::new(Shared {
             members: Members::default(),
-            sample: traffic::Sample::default(),
+            sample: network::message_samples::Sample::default(),
             first_software,
             on_fact: OnceLock::new(),
             inner: Mutex::new(Inner {
@@ -156,12 +133,12 @@ impl Shared {
                 replayed: LeanMap::new(),
                 segments: LeanMap::new(),
                 disks: MetadataDisks::default(),
-                replays: removals::Replays::default(),
-                stored: removals::Segments::default(),
-                settings: settings::Settings::default(),
+                replays: crate::observers::files::removals::Replays::default(),
+                stored: crate::observers::files::removals::Segments::default(),
+                settings: state::topic_settings::Settings::default(),
                 mailbox: mailbox::BridgeMailbox::default(),
-                damaged: damage::Damage::default(),
-                edited: edited_files::EditedFiles::default(),
+                damaged: crate::observers::files::damaged_batches::Damage::default(),
+                edited: disks::edited_files::EditedFiles::default(),
                 node_settings: LeanMap::new(),
                 opened: LeanSet::new(),
                 rewritten: LeanMap::new(),
@@ -172,8 +149,8 @@ impl Shared {
                 wiped: LeanMap::new(),
                 probed: LeanMap::new(),
                 registered_controllers: BTreeMap::new(),
-                threads: threads::Threads::default(),
-                retries: retries::Retries::default(),
+                threads: software::agent_threads::Threads::default(),
+                retries: crate::observers::controller_retries::Retries::default(),
                 features: BTreeMap::new(),
                 unreadable: None,
                 signs: BTreeMap::new(),
@@ -192,7 +169,7 @@ impl Shared {
     }
 
     #[doc(hidden)]
-    pub fn settings<T>(&self, act: impl FnOnce(&mut settings::Settings) -> T) -> T {
+    pub fn settings<T>(&self, act: impl FnOnce(&mut state::topic_settings::Settings) -> T) -> T {
         self.with(|inner| act(&mut inner.settings))
     }
 
@@ -231,18 +208,18 @@ impl Shared {
     }
 
     #[doc(hidden)]
-    pub fn events<T>(&self, act: impl FnOnce(&mut events::Events) -> T) -> T {
+    pub fn events<T>(&self, act: impl FnOnce(&mut state::events::Events) -> T) -> T {
         self.with(|inner| act(&mut inner.view.awaited))
     }
 
-    /// See [`crate::run::Options::without_observations`].
+    /// See [`crate::phases::Options::without_observations`].
     pub(crate) fn keep_no_observations(&self) {
         self.with(|inner| inner.view.without_observations = true);
     }
 
     /// The messages between hosts. `None` in a run without observations.
     #[doc(hidden)]
-    pub fn sample(&self) -> Option<traffic::Sample> {
+    pub fn sample(&self) -> Option<network::message_samples::Sample> {
         self.with(|inner| !inner.view.without_observations).then(|| self.sample.clone())
     }
 
@@ -327,7 +304,7 @@ impl Shared {
         self.with(|inner| {
             let last = inner.client_failures.iter().rfind(|last| last.client == failure.client);
             if last.is_none_or(|last| last.code != failure.code || last.at.0 + REPEATED_NS < failure.at.0) {
-                let at = sim::SimTime(crate::recorder::START.0 + failure.at.0);
+                let at = sim::SimTime(crate::history::START.0 + failure.at.0);
                 inner.view.keep(at, Conditions::CLIENTS, None, reports::What::ClientFailed(failure.clone()));
             }
             inner.client_failures.push(failure);
@@ -376,7 +353,7 @@ impl Shared {
             self.with(|inner| inner.edited.wiped(node, "/"));
             self.node_settings(node, NodeSettings::reinstall);
         }
-        self.judge(|judge| judge.node_lost(node, crate::recorder::moment(at), kind));
+        self.judge(|judge| judge.node_lost(node, crate::history::moment(at), kind));
     }
 
     /// Records that a stopped broker is about to lose its registration.
@@ -399,7 +376,7 @@ impl Shared {
 
     /// Up to which offset, exclusive, a node has the committed metadata.
     pub(crate) fn metadata_end(&self, node: NodeId) -> Option<Offset> {
-        if self.behavior().has(probes::Probe::Metadata) {
+        if self.behavior().has(crate::observers::probes::Probe::Metadata) {
             return Some(self.probed(node, |own| own.applied));
         }
         let fetched =
@@ -412,7 +389,7 @@ impl Shared {
     }
 
     #[doc(hidden)]
-    pub fn threads<T>(&self, access: impl FnOnce(&mut threads::Threads) -> T) -> T {
+    pub fn threads<T>(&self, access: impl FnOnce(&mut software::agent_threads::Threads) -> T) -> T {
         self.with(|inner| access(&mut inner.threads))
     }
 
@@ -485,7 +462,7 @@ impl Cluster {
         for node in scenario.cluster.node_ids() {
             let host = world.add_node(&node_name(node), Arc::new(|_, _| Box::pin(async {})));
             hosts.insert(node, host);
-            events::watch_disk(&world, shared.clone(), node, host);
+            state::events::watch_disk(&world, shared.clone(), node, host);
         }
 
         let voters = scenario.cluster.controller_ids().map(|node| (node, hosts[&node])).collect();
@@ -625,7 +602,7 @@ pub fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, String>
     ] {
         properties.entry(key.to_owned()).or_insert(value.to_string());
     }
-    group_settings::add(scenario, &mut properties);
+    config::group_settings::add(scenario, &mut properties);
     if scenario.workloads.iter().any(|workload| workload.rack().is_some()) {
         let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
         properties.entry("replica.selector.class".to_owned()).or_insert(selector.to_owned());
@@ -636,7 +613,7 @@ pub fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, String>
     if cluster.has_store() {
         tiers::add_properties(scenario, &mut properties);
     }
-    security::add_properties(scenario, &mut properties);
+    config::security::add_properties(scenario, &mut properties);
     properties
 }
 
@@ -657,12 +634,13 @@ pub(crate) fn controller_listener(shared: &Shared, node: NodeId) -> VoterListene
 /// Adds a listener whose advertised address is the broker's real port, so that no response has to be rewritten.
 fn add_outside_listener(properties: &mut BTreeMap<String, String>, node: NodeId, port: u16) {
     let name = node_name(node);
-    let map =
-        properties.remove(security::PROTOCOL_MAP).unwrap_or("PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned());
+    let map = properties
+        .remove(config::security::PROTOCOL_MAP)
+        .unwrap_or("PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned());
     for (key, value) in [
         ("listeners", format!("{},OUTSIDE://{name}:{}", properties["listeners"], mailbox::OUTSIDE_PORT)),
         ("advertised.listeners", format!("PLAINTEXT://{name}:{BROKER_PORT},OUTSIDE://127.0.0.1:{port}")),
-        (security::PROTOCOL_MAP, format!("{map},OUTSIDE:PLAINTEXT")),
+        (config::security::PROTOCOL_MAP, format!("{map},OUTSIDE:PLAINTEXT")),
         ("inter.broker.listener.name", "PLAINTEXT".to_owned()),
     ] {
         properties.insert(key.to_owned(), value);
@@ -697,14 +675,14 @@ struct WorldObserver {
 impl WorldObserver {
     /// Shows the judge the files that a fact is about, while they are still there.
     fn check_files(&self, inner: &mut Inner, fact: &Observation) -> Option<()> {
-        let (judge, node, at) = (inner.judge.as_mut()?, self.node, crate::recorder::moment(self.world.now()));
+        let (judge, node, at) = (inner.judge.as_mut()?, self.node, crate::history::moment(self.world.now()));
         let rules = |id: TopicIdPartition, decided: Decided| {
             Some(inner.settings.removal_rules(inner.view.names.get(&id.topic)?, node, decided.metadata_end))
         };
         match *fact {
             Observation::Expired(_) | Observation::Cleaned(_) if self.is_derived => {}
             Observation::QuorumVote(ref vote) if !self.is_derived => {
-                judge.vote_stored(at, node, vote, restarts::vote(&self.world, self.host));
+                judge.vote_stored(at, node, vote, crate::observers::files::restarts::vote(&self.world, self.host));
             }
             Observation::Expired(ref fact) => {
                 let folder = inner.view.folder(node, fact.partition);
@@ -723,12 +701,20 @@ impl WorldObserver {
                 let name = inner.view.names.get(&fact.partition.topic)?;
                 let is_wanted =
                     inner.view.topic_id(name) == Some(fact.partition.topic) && !inner.settings.was_untiered(name);
-                judge.segment_changed(at, fact, objects::read(&self.world, fact), is_wanted);
+                judge.segment_changed(
+                    at,
+                    fact,
+                    crate::observers::files::tiered_objects::read(&self.world, fact),
+                    is_wanted,
+                );
             }
             Observation::Cleaned(ref fact) => {
                 let name = inner.view.folder(node, fact.partition);
-                let new =
-                    removals::batches(&self.world, self.host, &removals::file_of(&name, fact.from, "log.cleaned"));
+                let new = crate::observers::files::removals::batches(
+                    &self.world,
+                    self.host,
+                    &crate::observers::files::removals::file_of(&name, fact.from, "log.cleaned"),
+                );
                 match (inner.stored.read(&self.world, self.host, &name), new, rules(fact.partition, fact.decided)) {
                     (Some(old), Some(new), Some(rules)) => judge.rewritten(at, node, fact, rules, (old, &new)),
                     _ => judge.rewritten_unseen(at, fact),
@@ -738,7 +724,9 @@ impl WorldObserver {
                 inner.view.names.get(&log.partition.topic)?;
                 let folder = inner.view.folder(node, log.partition);
                 let disk = self.world.folder_snapshot(self.host, &folder).unwrap_or_default();
-                let batches = replica_files::read_replica(&disk, &folder, node, log.high_watermark).batches;
+                let batches =
+                    crate::observers::files::replica_files::read_replica(&disk, &folder, node, log.high_watermark)
+                        .batches;
                 // The folder may be that of an earlier copy in another directory.
                 if batches.last().map(|last| last.leader_epoch) == log.last_epoch {
                     judge.log_read(node, log.partition, &batches);
@@ -746,9 +734,15 @@ impl WorldObserver {
             }
             Observation::SnapshotWritten(SnapshotWritten { end, epoch, .. })
             | Observation::SnapshotLoaded(SnapshotLoaded { end, epoch, .. }) => {
-                let first =
-                    metadata_disks::newest(&self.world, self.host, ".log", inner.replays.start(end).0).unwrap_or(0);
-                let (first, snapshot) = (format!("{first:020}"), removals::snapshot_name(end, epoch));
+                let first = crate::observers::files::metadata_disks::newest(
+                    &self.world,
+                    self.host,
+                    ".log",
+                    inner.replays.start(end).0,
+                )
+                .unwrap_or(0);
+                let (first, snapshot) =
+                    (format!("{first:020}"), crate::observers::files::removals::snapshot_name(end, epoch));
                 let disk = self.world.files_snapshot(self.host, METADATA_FOLDER, &|name| {
                     name == snapshot || name.ends_with(".log") && *name >= *first
                 });
@@ -770,8 +764,7 @@ impl Observer for WorldObserver {
         // Only the judge needs the places of these facts. The events of the trace and the reports get them when they are committed.
         if matches!(fact, Observation::CoordinatorWrote(_) | Observation::CoordinatorRestored(_)) {
             encode(&fact, |payload| self.world.trace().absorb(at, payload));
-            let (at, incarnation) =
-                (crate::recorder::moment(at), u32::try_from(self.incarnation.0).unwrap_or(u32::MAX));
+            let (at, incarnation) = (crate::history::moment(at), u32::try_from(self.incarnation.0).unwrap_or(u32::MAX));
             return self.shared.with(|inner| {
                 if let Some(judge) = &mut inner.judge {
                     self.world.metered("judge", || judge.observe(at, self.node, incarnation, &fact));
@@ -799,7 +792,7 @@ impl Observer for WorldObserver {
             if matches!(fact, Observation::LogDirFailed(_) | Observation::DirectoryOffline(_))
                 && self.world.disk_has_filled_up(self.host)
             {
-                inner.view.facts.full_disks.push((at.since(crate::recorder::START), self.node));
+                inner.view.facts.full_disks.push((at.since(crate::history::START), self.node));
                 inner.judge.iter_mut().for_each(|judge| judge.disk_disturbed(self.node));
             }
             if let Observation::LogLoaded(log) = &fact {
@@ -818,7 +811,7 @@ impl Observer for WorldObserver {
                     }
                 }
                 let incarnation = u32::try_from(self.incarnation.0).unwrap_or(u32::MAX);
-                let at = crate::recorder::moment(at);
+                let at = crate::history::moment(at);
                 inner.settings.observe(at, &fact, &inner.view, judge);
                 if let Observation::LogStart(start) = &fact
                     && inner.view.topic_id(broker_types::CoordinatorKind::Share.topic()) == Some(start.partition.topic)
@@ -844,15 +837,23 @@ impl Observer for WorldObserver {
 
     fn replica_state(&self, state: &ReplicaState) {
         let folder = self.shared.view(|view| view.folder(self.node, state.partition));
-        let (at, has_synced) = (crate::recorder::moment(self.world.now()), state.recovery_point > Offset::ZERO);
-        let unsynced = has_synced.then(|| replica_files::first_unsynced(&self.world, self.host, &folder)).flatten();
+        let (at, has_synced) = (crate::history::moment(self.world.now()), state.recovery_point > Offset::ZERO);
+        let unsynced = has_synced
+            .then(|| crate::observers::files::replica_files::first_unsynced(&self.world, self.host, &folder))
+            .flatten();
         self.shared.judge(|judge| judge.replica_state(at, self.node, state, unsynced));
 
         let rewritten = self.shared.with(|inner| inner.rewritten.remove(&(self.node, state.partition)));
         if state.log_ends[0] > Offset::ZERO && !self.shared.with(|inner| inner.edited.nodes.contains(&self.node)) {
             let mut stored = self.shared.with(|inner| {
                 let checkpoints = inner.checkpoints.entry(self.node).or_default();
-                restarts::replica(&self.world, (self.node, self.host), &folder, rewritten.is_some(), checkpoints)
+                crate::observers::files::restarts::replica(
+                    &self.world,
+                    (self.node, self.host),
+                    &folder,
+                    rewritten.is_some(),
+                    checkpoints,
+                )
             });
             (stored.unsynced, stored.is_recovered) = (unsynced, rewritten == Some(true));
             self.shared.judge(|judge| judge.replica_stored(at, self.node, state, &stored));

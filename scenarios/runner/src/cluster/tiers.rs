@@ -1,7 +1,8 @@
 //! Tiered storage in a simulated cluster: its settings, and the wait for its work at the end of a run.
 
-use super::{Cluster, Inner, objects};
-use crate::recorder::moment;
+use super::{Cluster, Inner};
+use crate::history::moment;
+use crate::observers::files::tiered_objects;
 use crate::time_limits::millis;
 use broker_types::observation::RemoteState;
 use broker_types::{Offset, TopicIdPartition, TopicName};
@@ -15,7 +16,7 @@ const HANGING: Duration = Duration::from_secs(65);
 const ROUNDS: u32 = 4;
 
 /// Like the coordinators' topics, that of the store fits the cluster.
-pub(super) fn add_properties(scenario: &Scenario, properties: &mut BTreeMap<String, String>) {
+pub(crate) fn add_properties(scenario: &Scenario, properties: &mut BTreeMap<String, String>) {
     let replicas = scenario.cluster.offsets_replicas().min(scenario.cluster.brokers);
     for (key, value) in [("num.partitions", 2), ("replication.factor", replicas), ("min.isr", replicas.min(2))] {
         properties.entry(format!("rlmm.config.remote.log.metadata.topic.{key}")).or_insert(value.to_string());
@@ -25,7 +26,7 @@ pub(super) fn add_properties(scenario: &Scenario, properties: &mut BTreeMap<Stri
 impl super::Shared {
     /// For derived facts, which show only the local part of a tiered log. A log start in a message is taken on trust if retention
     /// can have moved it. Returns whether the partition is tiered.
-    pub(super) fn allow_tiered_expiry(&self, partition: TopicIdPartition, start: Offset, is_log_start: bool) -> bool {
+    pub(crate) fn allow_tiered_expiry(&self, partition: TopicIdPartition, start: Offset, is_log_start: bool) -> bool {
         self.with(|Inner { view, settings, judge, .. }| {
             let Some(judge) = judge.as_mut().filter(|_| settings.scenario.cluster.has_store()) else { return false };
             let rules = judge.context().rules(partition).cleanup;
@@ -89,7 +90,7 @@ impl Cluster {
             let (Some(judge), at) = (judge, moment(self.world.now())) else { return };
             backlogs.into_iter().for_each(|(partition, backlog)| judge.tiers_settled(at, partition, backlog));
             for segment in segments.values().filter(|segment| segment.state == RemoteState::CopyFinished) {
-                let read = objects::read(&self.world, segment).unwrap_or(Err("it has no objects".to_owned()));
+                let read = tiered_objects::read(&self.world, segment).unwrap_or(Err("it has no objects".to_owned()));
                 judge.objects_checked(at, segment, read.err());
             }
         });

@@ -1,8 +1,8 @@
 //! Faults of producers, and of consumers that are members of a group.
 
 use super::{Due, Faults, Fired};
-use crate::cluster::members::Members;
-use crate::recorder::moment;
+use crate::cluster::group_members::Members;
+use crate::history::moment;
 use rand_core::Rng;
 use reports::hit::Client::Workload;
 use sim::{HostId, ProcessState};

@@ -32,7 +32,7 @@ pub(super) struct CutLinks {
 impl Faults<'_> {
     /// Reports what works now. Returns whether everything does.
     pub(crate) fn report_conditions(&mut self) -> bool {
-        let at = crate::recorder::moment(self.cluster.world.now());
+        let at = crate::history::moment(self.cluster.world.now());
         let conditions = self.conditions();
         self.report_settings(&conditions);
         self.cluster.report_store_faults();
@@ -65,7 +65,7 @@ impl Faults<'_> {
             if shared.metadata_end(node) > Some(changed)
                 && self.informed.entry(node).or_insert((changed, now)).1 + APPLYING <= now
             {
-                shared.judge(|judge| judge.rules_applied(crate::recorder::moment(now), node));
+                shared.judge(|judge| judge.rules_applied(crate::history::moment(now), node));
             }
         }
     }

@@ -54,7 +54,7 @@ impl Faults<'_> {
         health.unreliable.extend(conditions.without_disk.iter().chain(&conditions.without_syncs));
         // After an operator has changed its files or its address, a node may never be fully usable again.
         health.unreliable.extend(shared.edited_nodes());
-        shared.judge(|judge| judge.health_reported(crate::recorder::moment(world.now()), &health));
+        shared.judge(|judge| judge.health_reported(crate::history::moment(world.now()), &health));
     }
 
     /// Reports the state of processes and links without changing the conditions of the other checks.

@@ -1,30 +1,31 @@
 //! Carries out the schedule of a run, and records what each fault did.
 
+mod bit_rot;
 mod clients;
 mod conditions;
-mod features;
+mod external_clients;
 mod health;
+pub mod nemesis;
 mod node_edits;
 mod operations;
-mod outside;
-mod rot;
 mod targets;
+mod transaction_version;
 mod triggers;
 mod upgrades;
 
 pub(crate) use operations::new_topic;
 
 use crate::cluster::Cluster;
-use crate::cluster::members::Members;
-use crate::cluster::requests::{self, Message};
-use crate::nemesis::{Origin, Schedule, ScheduledStep};
+use crate::cluster::group_members::Members;
+use crate::cluster::network::request_faults::{self, Message};
 use crate::node_names::{log_dir, node_name};
-use crate::workload::Scene;
+use crate::workloads::Scene;
 use broker_env::SharedEnv;
 use broker_types::NodeId;
 use broker_types::lean::LeanMap;
 use checker::LossKind;
 use clients::Client;
+use nemesis::{Origin, Schedule, ScheduledStep};
 use reports::FaultLine;
 use reports::hit::{Hit, Messages};
 use scenarios_file::{
@@ -154,7 +155,7 @@ pub struct Faults<'a> {
     upgrades: upgrades::Upgrades,
     /// The run is in its last phases.
     have_ended: bool,
-    rotting: Vec<rot::Rot>,
+    rotting: Vec<bit_rot::Rot>,
     /// The repairs that wait for the ends of their faults.
     edits: Vec<node_edits::NodeEdit>,
     /// Since when each node has worked with the metadata that changed `min.insync.replicas` at this offset.
@@ -342,7 +343,7 @@ impl<'a> Faults<'a> {
             );
             self.count(record, "nodes stopped");
             self.cluster.world.crash(self.cluster.hosts[&node]);
-            let now = crate::recorder::moment(self.cluster.world.now());
+            let now = crate::history::moment(self.cluster.world.now());
             self.cluster.shared.judge(|judge| judge.node_down(node, now));
         }
         for node in core {
@@ -556,7 +557,10 @@ impl<'a> Faults<'a> {
                 let (record, nodes) = self.record_on(&step, &fault.node);
                 let (hosts, delay) =
                     (nodes.iter().map(|node| self.host(*node)).collect(), range(fault.latency).draw(&mut self.chance));
-                self.cluster.requests.late_readers().insert(record, requests::LateReaders { hosts, delay, hits: 0 });
+                self.cluster
+                    .requests
+                    .late_readers()
+                    .insert(record, request_faults::LateReaders { hosts, delay, hits: 0 });
                 self.end_after(record, step.lasts);
             }
             Action::ClockSkew(fault) => self.clock(&step, &fault.node, ClockFault::Skew { by_ms: millis(fault.by) }),
@@ -594,7 +598,7 @@ impl<'a> Faults<'a> {
     /// The delays depend on no other step, so that they stay the same while a failure is shrunk.
     fn delay_threads(&self, record: usize, hosts: Vec<HostId>, fault: &scenarios_file::ThreadDelays) {
         let stream =
-            format!("threads of {hosts:?} at {}", self.records[record].from.since(crate::recorder::START).as_millis());
+            format!("threads of {hosts:?} at {}", self.records[record].from.since(crate::history::START).as_millis());
         let seed = rand_core::Rng::next_u64(&mut self.cluster.world.seed().stream(&stream));
         self.cluster.shared.threads(|threads| threads.start(record, hosts, seed, fault));
     }
@@ -617,7 +621,7 @@ impl<'a> Faults<'a> {
             let stopped = match how {
                 Stop::Crash => {
                     let stopped = world.crash(host);
-                    self.cluster.shared.judge(|judge| judge.node_down(node, crate::recorder::moment(now)));
+                    self.cluster.shared.judge(|judge| judge.node_down(node, crate::history::moment(now)));
                     stopped
                 }
                 Stop::PowerLoss => {
@@ -734,7 +738,8 @@ impl<'a> Faults<'a> {
         self.records[record].hit.messages = Some(Messages { api: api.name.to_owned(), servers, at: None });
 
         let servers = nodes.into_iter().map(|node| self.host(node)).collect();
-        let fault = requests::RequestFault { message, api_key: api.key, servers, countdown: nth, delay, hit_at: None };
+        let fault =
+            request_faults::RequestFault { message, api_key: api.key, servers, countdown: nth, delay, hit_at: None };
         self.records[record].request = Some(self.cluster.requests.start(fault));
     }
 
@@ -779,7 +784,7 @@ impl<'a> Faults<'a> {
     /// Every fault in the order of their start, and a reason for each required step that never fired or had no effect.
     #[must_use]
     pub fn account(&self) -> (Vec<FaultLine>, Vec<String>) {
-        let since_start = |at: SimTime| at.since(crate::recorder::START);
+        let since_start = |at: SimTime| at.since(crate::history::START);
         let mut without = Vec::from_iter(self.upgrades.unfinished());
         for (index, step) in self.steps.iter().enumerate() {
             if step.required && !self.fired[index] {

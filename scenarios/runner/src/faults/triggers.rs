@@ -1,7 +1,7 @@
 //! Steps that wait for a predicate or an event.
 
 use super::Faults;
-use crate::cluster::events::Happened;
+use crate::cluster::state::events::Happened;
 use broker_types::lean::LeanCollect;
 use futures_util::future::select;
 use scenarios_file::{DISK_POINTS, Event, EventKind, Trigger};

@@ -3,13 +3,13 @@
 //! The clients are those of simulated runs. Only their environment differs: real sockets, and the clock of this machine. All of them
 //! run on one thread, so that the history needs no other clock.
 
-mod workloads;
+mod clients;
 
-pub use workloads::Kind;
+pub use clients::Kind;
 
 use crate::cluster::Shared;
-use crate::recorder::Recorder;
-use crate::workload::{self, LONGEST_READ, Scene};
+use crate::history::Recorder;
+use crate::workloads::{self, LONGEST_READ, Scene};
 use broker_client::{Client, NewTopic};
 use broker_env::{SharedEnv, TokioEnv, watch};
 use broker_security::{ClientSettings, Connector};
@@ -144,7 +144,7 @@ impl<'a> Torture<'a> {
         };
         let brokers = u16::try_from(cluster.nodes.len()).unwrap_or(u16::MAX);
         let replication_factor = u32::from(plan.replication_factor.unwrap_or(brokers.clamp(1, 3)));
-        let scenario = workloads::scenario(&plan.workloads, prefix, replication_factor);
+        let scenario = clients::scenario(&plan.workloads, prefix, replication_factor);
         let totals = scenario.workloads.iter().filter_map(|workload| match workload {
             Workload::Transfer(transfer) => Some(transfer.total()),
             _ => None,
@@ -184,7 +184,7 @@ impl<'a> Torture<'a> {
 
     /// Starts the clients, and ends them after `time` or when the user asks for it.
     async fn work(&mut self, time: Duration) {
-        let clients = workload::clients(&self.scenario, &self.scene);
+        let clients = workloads::clients(&self.scenario, &self.scene);
         let members = &self.scene.shared.members;
         let others = u32::try_from(clients.len() - members.len()).unwrap_or(u32::MAX);
         for (name, main) in clients {
@@ -233,7 +233,7 @@ impl<'a> Torture<'a> {
             let read = async |isolation| {
                 let (env, scene, topic) = (self.env.clone(), self.scene.clone(), TopicName::from(name.as_str()));
                 let deadline = give_up.max(env.mono() + CONNECT);
-                let mut read = Box::pin(workload::read_to_end(env, scene, topic, isolation, deadline));
+                let mut read = Box::pin(workloads::read_to_end(env, scene, topic, isolation, deadline));
                 loop {
                     let _ = self.report("reading everything again");
                     if let Some(complete) = self.env.until(self.env.mono() + TICK, &mut read).await {
@@ -252,9 +252,9 @@ impl<'a> Torture<'a> {
             self.context.final_reads_reached_end.extend(complete);
         }
         let of_topic = |topic| {
-            (0..).take(workloads::PARTITIONS as usize).map(move |partition| TopicIdPartition { topic, partition })
+            (0..).take(clients::PARTITIONS as usize).map(move |partition| TopicIdPartition { topic, partition })
         };
-        if let Some(why) = workload::unread(&self.context, topics.into_keys().flat_map(of_topic)) {
+        if let Some(why) = workloads::unread(&self.context, topics.into_keys().flat_map(of_topic)) {
             self.context.incomplete = Some(why);
         }
     }

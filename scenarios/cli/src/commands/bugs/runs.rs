@@ -3,9 +3,9 @@
 use super::search::Draw;
 use crate::cli::ScoreArgs;
 use broker_types::planted::Bug;
+use scenarios_campaign::explore::{Named, Source, seed_of};
+use scenarios_campaign::verify::Set;
 use scenarios_runner::planted_bugs::PlantedBug;
-use scenarios_search::explore::{Named, Source, seed_of};
-use scenarios_search::verify::Set;
 use scenarios_spec::RunSpec;
 
 pub(super) struct Runs {

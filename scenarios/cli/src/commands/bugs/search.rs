@@ -6,10 +6,10 @@
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::planted::Bug;
 use checker::Verdict;
+use scenarios_campaign::explore::{in_order, in_parallel};
+use scenarios_campaign::swarm;
 use scenarios_file::Scenario;
-use scenarios_runner::run::{Options, thread_cpu};
-use scenarios_search::explore::{in_order, in_parallel};
-use scenarios_search::swarm;
+use scenarios_runner::phases::{Options, thread_cpu};
 use scenarios_spec::run;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -4,10 +4,10 @@ use crate::cli::{Common, ExploreArgs, SettingArgs};
 use crate::commands::selection::load_scenario;
 use crate::commands::settings::Settings;
 use crate::commands::{INVALID_FILE, NOTHING_SELECTED, USAGE, color, folders, guests};
-use scenarios_application::outside::guests::Application;
+use scenarios_application::simulated::Application;
+use scenarios_campaign::explore::{Named, interleaved};
+use scenarios_campaign::swarm;
 use scenarios_file::Software;
-use scenarios_search::explore::{Named, interleaved};
-use scenarios_search::swarm;
 use std::path::Path;
 use std::process::ExitCode;
 

@@ -4,7 +4,7 @@ use super::status::Status;
 use crate::cli::Common;
 use crate::commands::corpus::variants_folder;
 use crate::commands::progress;
-use scenarios_search::explore::{Executor, Plan, Record, Summary, in_parallel};
+use scenarios_campaign::explore::{Executor, Plan, Record, Summary, in_parallel};
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;

@@ -39,7 +39,7 @@ pub(crate) fn folder<'a>(out: Option<&'a Path>, common: &Common) -> Option<&'a P
 }
 
 /// What a campaign was about, for its page.
-pub(crate) fn title(plan: &scenarios_search::explore::Identity) -> String {
+pub(crate) fn title(plan: &scenarios_campaign::explore::Identity) -> String {
     let settings: Vec<String> = plan.compared.iter().map(|(setting, _)| setting.clone()).collect();
     match &plan.scenarios[..] {
         [first, ..] if !settings.is_empty() => format!("{first} with {}", reports::text::list(&settings)),

@@ -1,7 +1,7 @@
 //! The progress of a campaign on stderr.
 
 use crate::cli::Progress;
-use scenarios_search::explore::Summary;
+use scenarios_campaign::explore::Summary;
 use std::io::Write;
 use std::time::{Duration, Instant};
 

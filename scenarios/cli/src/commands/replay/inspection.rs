@@ -2,12 +2,12 @@
 
 use broker_types::lean::LeanMap;
 use reports::text::{counted, moment};
-use scenarios_application::outside::guests::Application;
-use scenarios_machine::Inspectors;
+use scenarios_application::simulated::Application;
+use scenarios_host::machine::Inspectors;
 use scenarios_runner::cluster::Shared;
+use scenarios_runner::history::START;
 use scenarios_runner::logs::exact_time;
-use scenarios_runner::recorder::START;
-use scenarios_runner::run::Observer;
+use scenarios_runner::phases::Observer;
 use sim::{SimTime, World};
 use sim_guest::{End, Inspector, Visit};
 use std::fs::File;

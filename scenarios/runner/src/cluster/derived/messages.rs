@@ -2,8 +2,8 @@
 
 use super::Deriver;
 use super::replicas::{Key, Replica, Role};
-use crate::cluster::frames::Message;
-use crate::cluster::probes::Probe;
+use crate::observers::frames::Message;
+use crate::observers::probes::Probe;
 use broker_types::observation::{Acknowledged, BecameFollower, IsrProposed};
 use broker_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicIdPartition, TopicName, Uuid};
 use broker_wire::messages::convert::from_uuid;
@@ -30,7 +30,7 @@ const WRITING: &[ApiKey] = &[
 ];
 
 /// Whether facts are derived from the content of these requests.
-pub(in crate::cluster) fn is_evidence(api: ApiKey) -> bool {
+pub(crate) fn is_evidence(api: ApiKey) -> bool {
     use ApiKey::{AlterPartition, DeleteRecords, Fetch, Produce, ShareFetch, StreamsGroupHeartbeat, Vote};
     matches!(
         api,
@@ -59,7 +59,7 @@ impl Deriver {
         if message.response.is_none() {
             let client = client?;
             if !self.process(client)?.is_registered && message.call.api == ApiKey::WriteTxnMarkers {
-                self.note_sign_in(super::signs::MARKERS_BEFORE_REGISTRATION, server, String::new());
+                self.note_sign_in(super::bug_symptoms::MARKERS_BEFORE_REGISTRATION, server, String::new());
             }
             return match (request, message.call.api) {
                 (Some(Request::Fetch(fetch)), _) => self.follower_fetches(message, (client, server), fetch),
@@ -105,7 +105,7 @@ impl Deriver {
                 *latest = message.call.sent.max(*latest);
                 let is_lost = message.call.sent < *latest && !body.assignment.0?.partitions.is_empty();
                 is_lost.then(|| {
-                    self.note_sign_in(super::signs::ASSIGNED_TO_LATE_HEARTBEAT, server, beat.group.to_string());
+                    self.note_sign_in(super::bug_symptoms::ASSIGNED_TO_LATE_HEARTBEAT, server, beat.group.to_string());
                 })
             }
             (_, Some(_)) => None,
@@ -303,7 +303,7 @@ impl Deriver {
         // Such a response does not name the partitions of its session.
         if response.throttle_time_ms > 0 && response.topics.is_empty() {
             let led = self.replicas.iter().filter(|(key, one)| key.0 == node && matches!(one.role, Role::Leader(_)));
-            led.for_each(|(_, one)| self.note_sign(super::signs::SHARE_FETCH_THROTTLED, node, one.partition));
+            led.for_each(|(_, one)| self.note_sign(super::bug_symptoms::SHARE_FETCH_THROTTLED, node, one.partition));
         }
 
         for topic in &response.topics {

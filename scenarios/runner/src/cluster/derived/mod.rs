@@ -16,42 +16,33 @@
 //!
 //! `--derive-facts` checks our own broker in this way, so that tests can compare derived and reported facts.
 
-mod cleaner;
-mod commits;
-mod coordinator_log;
+pub mod bug_symptoms;
 mod coordinators;
-mod deleted;
-mod guesses;
-mod loaded_state;
-mod log_files;
+mod inferred_facts;
 mod messages;
 mod metadata;
-mod probed;
-mod quorum;
-mod replica_state;
+mod probe_reports;
 mod replicas;
-pub mod signs;
-mod snapshots;
 mod supported;
 #[cfg(test)]
 mod tests;
-mod unseen;
+mod unobservable;
 
-pub(super) use messages::is_evidence;
-pub(super) use probed::{ProbedNode, folder_of_report};
-pub use signs::Signs;
+pub use bug_symptoms::Signs;
+pub(crate) use messages::is_evidence;
+pub(crate) use probe_reports::{ProbedNode, folder_of_report};
 pub use supported::{is_judged, refusals, unseen_event};
-pub(crate) use unseen::{UNSEEN_RULES, is_seen};
+pub(crate) use unobservable::{UNSEEN_RULES, is_seen};
 
-use super::frames::Message;
 use super::grants::Grants;
-use super::probes::Probe;
 use super::{Cluster, Shared, WorldObserver};
+use crate::observers::frames::Message;
+use crate::observers::probes::Probe;
 use broker_core::metadata::MetadataImage;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
-use log_files::Log;
 use replicas::Replica;
+use replicas::log_files::Log;
 use sim::{ConnectionId, DiskSnapshot, HostId, Incarnation, World};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -81,15 +72,15 @@ impl Inbox {
         reader.take().into_iter().for_each(Waker::wake);
     }
 
-    pub(super) fn message_sent(&self, message: Message) {
+    pub(crate) fn message_sent(&self, message: Message) {
         self.post(Note::Message(message));
     }
 
-    pub(super) fn connection_closed(&self, connection: ConnectionId) {
+    pub(crate) fn connection_closed(&self, connection: ConnectionId) {
         self.post(Note::Closed(connection));
     }
 
-    pub(super) fn probe_reported(&self, node: NodeId, line: String, segments: Vec<DiskSnapshot>) {
+    pub(crate) fn probe_reported(&self, node: NodeId, line: String, segments: Vec<DiskSnapshot>) {
         self.post(Note::Probe(node, line, segments));
     }
 
@@ -117,13 +108,13 @@ struct Process {
     /// Before that, Apache Kafka takes the roles of its former process, but accepts no connection.
     is_registered: bool,
     /// By the name of their folder.
-    probed: LeanMap<String, probed::ProbedLog>,
+    probed: LeanMap<String, probe_reports::ProbedLog>,
     failed_directories: LeanSet<u32>,
     /// The log directory in which it last wrote to each folder. A failed directory can still have an older copy.
     written_in: LeanMap<String, u32>,
     /// The end of its applied metadata when each cleaner thread last began to select a log.
     cleaner_rounds: LeanMap<String, Offset>,
-    senders: commits::Senders,
+    senders: coordinators::commits::Senders,
 }
 
 /// One leader epoch of a partition, as the metadata log has committed it.
@@ -144,11 +135,11 @@ struct Deriver {
     /// By the name of their folder.
     replicas: LeanMap<(NodeId, String), Replica>,
     /// The logs of deleted topics, by the name of their folder.
-    deleted: LeanMap<(NodeId, String), Vec<deleted::DeletedLog>>,
+    deleted: LeanMap<(NodeId, String), Vec<replicas::deleted_topics::DeletedLog>>,
     /// The committed metadata, and where it ends in the log.
     image: MetadataImage,
     replayed: Offset,
-    snapshots: snapshots::Snapshots,
+    snapshots: metadata::snapshots::Snapshots,
     /// The names of deleted topics that had their own retention.
     had_retention: LeanSet<broker_types::TopicName>,
     /// Where the metadata log last raised the `min.insync.replicas` of each topic.
@@ -199,7 +190,7 @@ impl Deriver {
             deleted: LeanMap::new(),
             image: MetadataImage::new(),
             replayed: Offset::ZERO,
-            snapshots: snapshots::Snapshots::default(),
+            snapshots: metadata::snapshots::Snapshots::default(),
             had_retention: LeanSet::new(),
             raised_minimums: LeanMap::new(),
             quorum_leaders: LeanSet::new(),
@@ -259,7 +250,7 @@ impl Deriver {
                     failed_directories: LeanSet::new(),
                     written_in: LeanMap::new(),
                     cleaner_rounds: LeanMap::new(),
-                    senders: commits::Senders::new(),
+                    senders: coordinators::commits::Senders::new(),
                 },
             );
             self.replicas.iter_mut().filter(|((of, _), _)| *of == node).for_each(|(_, replica)| replica.close());
@@ -286,7 +277,7 @@ impl Deriver {
 
     /// The same for the name of a partition or a group.
     fn note_sign_in(&self, sign: &'static str, node: NodeId, name: String) {
-        let at = self.world.now().since(crate::recorder::START);
+        let at = self.world.now().since(crate::history::START);
         self.shared.with(|inner| _ = inner.signs.entry((sign, node, name)).or_insert(at));
     }
 

@@ -19,7 +19,7 @@ pub fn unseen_event(trigger: &Trigger) -> Option<EventKind> {
         Trigger::When(Predicate { subject: Subject::Mark(mark), .. }) => EventKind::Mark(mark.0),
         _ => return None,
     };
-    Some(event).filter(|event| !super::unseen::is_seen(*event))
+    Some(event).filter(|event| !super::unobservable::is_seen(*event))
 }
 
 /// Why a step is refused, if it is.

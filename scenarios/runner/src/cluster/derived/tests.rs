@@ -1,10 +1,10 @@
 //! Scripted nodes write files and send messages that no correct broker would. Each violation is tested next to its correct twin.
 
 use super::{Deriver, Note};
-use crate::cluster::frames::Streams;
 use crate::cluster::grants::Grants;
 use crate::cluster::{Cluster, NodeSoftware, OwnBroker, Shared, batch_end};
-use crate::recorder::moment;
+use crate::history::moment;
+use crate::observers::frames::Streams;
 use broker_types::{
     BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicIdPartition, TopicName, Uuid,
 };

@@ -1,7 +1,7 @@
 //! What the cluster needs before a node can restart with other settings.
 
 use super::{ATTEMPT, Effect, Operator};
-use crate::cluster::security::{ITERATIONS, SALT, SCRAM, SECOND_PASSWORD, SECOND_USER};
+use crate::cluster::config::security::{ITERATIONS, SALT, SCRAM, SECOND_PASSWORD, SECOND_USER};
 use broker_client::ClientConfig;
 use broker_security::ScramKeys;
 use broker_types::NodeId;

@@ -2,7 +2,7 @@
 
 use super::{ATTEMPT, Effect, Operator};
 use crate::cluster::controller_listener;
-use crate::recorder::moment;
+use crate::history::moment;
 use broker_client::{ClientError, QuorumReplica};
 use broker_types::NodeId;
 use checker::VoterCall;

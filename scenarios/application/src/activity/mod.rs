@@ -1,0 +1,190 @@
+//! What outside clients did.
+
+pub(crate) mod assertions;
+pub(crate) mod client_settings;
+pub(crate) mod error_lines;
+pub(crate) mod frequent_timers;
+mod lenient_json;
+pub(crate) mod printed_output;
+pub(crate) mod progress;
+pub(crate) mod refused_calls;
+mod removed_api_versions;
+pub(crate) mod work_profile;
+
+use super::{Exit, Input, Stop};
+use crate::input::first_offsets::FirstOffsets;
+use broker_types::lean::LeanMap;
+use broker_wire::ApiKey;
+use checker::SimTime;
+use client_settings::Habits;
+use printed_output::Printing;
+use progress::{Backlog, LastStart};
+use refused_calls::Notices;
+use reports::text::{counted, list};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use work_profile::Profile;
+
+/// The most client ids that a report names.
+const NAMED_CLIENTS: usize = 2;
+/// The most topics that a report names.
+const NAMED: usize = 6;
+/// The most characters of a client id.
+const NAME_LENGTH: usize = 100;
+
+/// Why the clients' part of a run ended.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Ending {
+    /// The command ended by itself.
+    Exited(Exit),
+    Stopped(Stop),
+}
+
+impl Ending {
+    pub(crate) fn is_failure(&self) -> bool {
+        matches!(self, Ending::Exited(exit) if *exit != Exit::Code(0))
+    }
+}
+
+/// How the last try of the user's check ended.
+pub(super) struct Outcome {
+    /// `None` if it took too long.
+    pub(super) exit: Option<Exit>,
+    pub(super) tries: usize,
+    pub(super) at: SimTime,
+    pub(super) lines: Vec<String>,
+}
+
+/// The state of the application when it first got SIGTERM at the end.
+pub(super) struct Standstill {
+    /// Since its last step, or the last fault.
+    pub(super) time: Duration,
+    /// Sentences about its positions and its last request.
+    pub(super) lines: Vec<String>,
+}
+
+#[derive(Default)]
+pub(crate) struct Activity {
+    pub(super) inputs: Vec<(u64, Input)>,
+    pub(super) last_tick: u64,
+    /// `None` while the clients work.
+    pub(crate) ending: Option<Ending>,
+    /// The index of the instance that the ending is about.
+    pub(super) instance: usize,
+    /// When it last exited.
+    pub(super) exited: SimTime,
+    /// The failures after which an instance was started again.
+    pub(super) survived: Vec<(SimTime, usize, Exit)>,
+    pub(super) has_connected: bool,
+    /// Only guests have these.
+    pub(crate) notices: Notices,
+    pub(crate) output: Printing,
+    /// The number of requests by client id.
+    pub(super) clients: LeanMap<Arc<str>, u64>,
+    pub(crate) requests: BTreeMap<ApiKey, u64>,
+    /// Sentences for the report.
+    pub(crate) remarks: Vec<String>,
+    /// Why the run cannot pass.
+    pub(crate) gaps: Vec<String>,
+    /// The scenario has clients of its own, so the run needs none from outside.
+    pub(super) has_workloads: bool,
+    /// `--changes-values`
+    pub(super) changes_values: bool,
+    /// The first topics that clients asked for.
+    pub(super) topics: Vec<String>,
+    pub(super) habits: Habits,
+    pub(super) old_versions: removed_api_versions::OldVersions,
+    pub(super) wakeups: frequent_timers::Wakeups,
+    pub(crate) profile: Profile,
+    pub(super) first_offsets: FirstOffsets,
+    /// At the end of the run.
+    pub(super) backlog: Backlog,
+    pub(super) standstill: Option<Standstill>,
+    pub(super) last_start: Option<LastStart>,
+    /// Not all of our input is acknowledged yet.
+    pub(super) is_feeding: bool,
+    /// With `--rate`, the records of the input that are not in their topic yet.
+    pub(super) unfed: usize,
+    /// The offsets that the steps `shape-input` have added to the input.
+    pub(super) padding: Vec<super::input::Padding>,
+    /// The check has begun. Its requests are not those of the application.
+    pub(super) is_checking: bool,
+    /// The end of what its latest process has printed.
+    pub(super) check_output: Vec<u8>,
+    pub(super) check: Option<Outcome>,
+    /// Its try after the last start.
+    pub(super) last_check: Option<Outcome>,
+    pub(super) assertions: assertions::Assertions,
+    /// The number of messages between services, in all, and by the hosts of client and server.
+    pub(super) messages: u64,
+    pub(crate) conversations: LeanMap<(usize, usize), [u64; 2]>,
+    /// Those at the last progress. Later ones are mostly polls that find nothing.
+    pub(crate) busy_conversations: LeanMap<(usize, usize), [u64; 2]>,
+    pub(crate) events: Vec<reports::guests::ServiceEvent>,
+    pub(crate) results: crate::input::last_values::Results,
+}
+
+impl Activity {
+    /// The application has written or committed something.
+    pub(super) fn progressed(&mut self) {
+        self.notices.progressed();
+        self.old_versions.progressed();
+        self.busy_conversations.clone_from(&self.conversations);
+    }
+
+    /// Whether the check has passed only after the last start.
+    pub(super) fn is_cured(&self) -> bool {
+        self.last_check.as_ref().is_some_and(|last| last.exit == Some(Exit::Code(0)))
+    }
+
+    /// Steps count from `zero`.
+    pub(super) fn complete_profile(&mut self, zero: SimTime, end: SimTime) {
+        let Activity { profile, habits, requests, .. } = self;
+        profile.follow(Duration::from_nanos(end.0), false, requests);
+        if profile.spans.is_empty() {
+            profile.requests.clone_from(requests);
+        }
+
+        profile.zero = Duration::from_nanos(zero.0);
+        profile.timeouts = habits.timeouts.values().copied().collect();
+        profile.has_librdkafka = habits.has_librdkafka;
+        profile.impossible_errors = habits.impossible_errors.iter().copied().collect();
+        profile.commit_interval = habits.commit_interval();
+        profile.has_ended_itself = self.ending == Some(Ending::Exited(Exit::Code(0)));
+    }
+
+    /// Counts a request, and returns the name of its client.
+    pub(super) fn count(&mut self, client_id: Option<&str>, api: ApiKey) -> Arc<str> {
+        if !self.is_checking {
+            *self.requests.entry(api).or_default() += 1;
+            self.old_versions.note_supported(api);
+        }
+        let name = client_id.filter(|id| !id.is_empty()).unwrap_or("a client without an id");
+        let name = &name[..name.floor_char_boundary(NAME_LENGTH)];
+        let name = self.clients.get_key_value(name).map_or_else(|| name.into(), |(known, _)| known.clone());
+        *self.clients.entry(name.clone()).or_default() += 1;
+        name
+    }
+
+    /// Whether a session of this name is one of an outside client. Later instances have a number after `#`.
+    pub(super) fn has_client(&self, session: &str) -> bool {
+        self.clients.contains_key(session)
+            || session.rsplit_once('#').is_some_and(|(id, _)| self.clients.contains_key(id))
+    }
+
+    pub(super) fn asked_for(&mut self, topic: &str) {
+        if self.topics.len() < NAMED && topic.len() <= 249 && self.topics.iter().all(|known| known != topic) {
+            self.topics.push(topic.to_owned());
+        }
+    }
+
+    pub(super) fn clients(&self) -> Option<String> {
+        let mut names: Vec<String> = self.clients.keys().take(NAMED_CLIENTS).map(ToString::to_string).collect();
+        if self.clients.len() > NAMED_CLIENTS {
+            names.push(format!("{} more", self.clients.len() - NAMED_CLIENTS));
+        }
+        let requests = counted(self.clients.values().sum(), "request");
+        (!names.is_empty()).then(|| format!("External clients: {} ({requests}).", list(&names)))
+    }
+}

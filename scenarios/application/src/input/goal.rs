@@ -1,0 +1,64 @@
+//! What an application gets as its input, and what is expected of it.
+
+use super::last_values::Reference;
+use crate::{Feed, Guarantee, MAX_TIME_LIMIT};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Goal {
+    pub feed: Option<Feed>,
+    /// `--quiet-time`
+    pub quiet_time: Option<Duration>,
+    /// A command of the user judges the result.
+    pub has_check: bool,
+    /// What [`Guarantee::SameResult`] compares with. `None` in the runs that find it.
+    pub reference: Option<Reference>,
+    /// The application starts this much later, so that a result which depends on the time differs between those runs.
+    pub late_start: Duration,
+    /// `--never-commits`
+    pub groups_without_commits: Vec<String>,
+    /// `--changes-values`: the copies of a key are counted, even if each has the value of a record.
+    pub changes_values: bool,
+}
+
+impl Goal {
+    /// The feed, if each of its records needs a copy.
+    pub(crate) fn copies(&self) -> Option<&Feed> {
+        self.feed
+            .as_ref()
+            .filter(|feed| matches!(feed.guarantee, Some(Guarantee::AtLeastOnce | Guarantee::ExactlyOnce)))
+    }
+
+    pub fn compares_results(&self) -> bool {
+        self.feed.as_ref().is_some_and(|feed| feed.guarantee == Some(Guarantee::SameResult))
+    }
+
+    /// Whether a stored goal is one that a command line can give.
+    pub(crate) fn is_valid(&self) -> bool {
+        self.feed.as_ref().is_none_or(|feed| [0, feed.records.len()].contains(&feed.details.len()))
+            && self.copies().is_none_or(|feed| !feed.outputs.is_empty())
+            && self.feeding_time().max(self.late_start) <= MAX_TIME_LIMIT
+    }
+
+    /// How long it takes until the input is complete.
+    pub fn feeding_time(&self) -> Duration {
+        self.feed
+            .as_ref()
+            .and_then(|feed| Some(feed.interval?.saturating_mul(feed.records.len() as u32)))
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn question(&self) -> String {
+        match self.copies() {
+            Some(feed) => {
+                let often =
+                    if feed.guarantee == Some(Guarantee::ExactlyOnce) { "exactly once" } else { "at least once" };
+                format!("Does each key of {} get into {} {often}?", feed.input, feed.outputs.join(" or "))
+            }
+            None if self.compares_results() => "Does each key end with the same value as without faults?".to_owned(),
+            None if self.has_check => "Does the application pass its own check?".to_owned(),
+            None => "Does the cluster keep Kafka's guarantees to these clients?".to_owned(),
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! The input of an application: the records of `--feed` and `--copies`, the files that contain them, and their writer.
+
+mod date;
+mod feed;
+pub(crate) mod first_offsets;
+pub(crate) mod goal;
+mod json;
+pub(crate) mod last_values;
+mod producers;
+pub(crate) mod scenario_defaults;
+mod shapes;
+pub(crate) mod writer;
+
+pub use date::Date;
+pub(crate) use feed::Padding;
+pub use feed::{Details, Feed, Guarantee};
+pub use json::{is_of_kcat, read_json_records};
+
+use bytes::Bytes;
+
+/// The most records of an input.
+pub const MAX_RECORDS: usize = 1_000_000;
+
+/// The most bytes of one record. A broker's default limit for a batch is a little higher.
+const MAX_LINE_BYTES: usize = 1_000_000;
+
+/// The size of a header in a record batch. Its name and its value each follow their length, so even an empty header takes two bytes.
+fn encoded_header_bytes(name: &[u8], value: Option<&[u8]>) -> usize {
+    // A length is a zigzag varint, which stores seven bits in each byte.
+    let with_length = |bytes: &[u8]| (2 * bytes.len()).max(1).ilog2() as usize / 7 + 1 + bytes.len();
+    with_length(name) + with_length(value.unwrap_or_default())
+}
+
+/// Keys `key-1`, `key-2`, ... with values in JSON.
+pub fn generated_records(count: usize) -> Vec<(Bytes, Bytes)> {
+    (1..=count).map(|id| (format!("key-{id}").into(), format!("{{\"id\":{id}}}").into())).collect()
+}
+
+/// Reads one record from each line that is not empty: a key, a tab and a value. If none has a tab, all lines are values.
+///
+/// # Errors
+/// What is wrong, and in which line.
+pub fn read_records(file: &Bytes) -> Result<Vec<(Bytes, Bytes)>, String> {
+    let lines = lines(file)?;
+    let (first_number, first) = lines[0];
+    let has_key = |line: &[u8]| line.contains(&b'\t') && !line.trim_ascii_start().starts_with(b"{");
+    let has_keys = has_key(first);
+
+    let mut records = Vec::new();
+    for (number, line) in lines {
+        if line.len() > MAX_LINE_BYTES {
+            return Err(format!("line {number} has more than {MAX_LINE_BYTES} bytes"));
+        }
+        let (key, value) = match line.iter().position(|byte| *byte == b'\t') {
+            _ if !has_keys && has_key(line) => {
+                return Err(format!(
+                    "line {first_number} has no key, but line {number} has one; remove a title, or give each line a key and a tab"
+                ));
+            }
+            _ if !has_keys => (format!("key-{number}").into(), line),
+            Some(0) | None => {
+                return Err(format!(
+                    "line {number} has no key; expected a key, a tab and a value. For a tombstone, see --null-marker"
+                ));
+            }
+            Some(tab) => (file.slice_ref(&line[..tab]), &line[tab + 1..]),
+        };
+        records.push((key, file.slice_ref(value)));
+    }
+    Ok(records)
+}
+
+/// The lines that are not empty, with their numbers. There is at least one.
+fn lines(file: &[u8]) -> Result<Vec<(usize, &[u8])>, String> {
+    if file.starts_with(&[0xff, 0xfe]) || file.starts_with(&[0xfe, 0xff]) || file.contains(&0) {
+        return Err(
+            "it is UTF-16 or binary; save it as UTF-8, and give bytes as `value_base64` with --input-format json"
+                .to_owned(),
+        );
+    }
+    let text = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
+    check_json(text.trim_ascii())?;
+
+    let end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
+    let lines = text.split(|byte| *byte == end).map(|line| line.strip_suffix(b"\r").unwrap_or(line));
+    let lines: Vec<_> =
+        (1..).zip(lines).filter(|(_, line)| !line.trim_ascii().is_empty()).take(MAX_RECORDS + 1).collect();
+    match lines.len() {
+        0 => Err("it has no records".to_owned()),
+        1..=MAX_RECORDS => Ok(lines),
+        _ => Err(format!("it has more than {MAX_RECORDS} records")),
+    }
+}
+
+/// Refuses JSON whose lines are not its records.
+fn check_json(text: &[u8]) -> Result<(), String> {
+    let mut values = serde_json::Deserializer::from_slice(text).into_iter::<serde::de::IgnoredAny>();
+    let Some(Ok(_)) = values.next() else { return Ok(()) };
+    let first = &text[..values.byte_offset()];
+
+    if first.starts_with(b"[") && first.len() == text.len() {
+        return Err("it is one JSON array, but each line must be a record; convert it with `jq -c '.[]'`. \
+            If the array is one record, put a key and a tab before it"
+            .to_owned());
+    }
+    if first.contains(&b'\n') || first.contains(&b'\r') {
+        return Err(
+            "a JSON value has several lines, but each line must be a record; convert it with `jq -c .`".to_owned()
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(text: &'static str) -> Result<Vec<(Bytes, Bytes)>, String> {
+        read_records(&text.into())
+    }
+
+    #[test]
+    fn line_ends_marks_and_empty_lines_do_not_matter() {
+        for text in ["a\t1\t2\nb\t", "\u{feff}a\t1\t2\r\n\r\nb\t\r\n", "a\t1\t2\rb\t\r"] {
+            assert_eq!(read(text), Ok(vec![("a".into(), "1\t2".into()), ("b".into(), "".into())]), "{text:?}");
+        }
+        assert_eq!(read("\n{\t}\n"), Ok(vec![("key-2".into(), "{\t}".into())]));
+    }
+
+    #[test]
+    fn an_input_that_cannot_be_counted_is_refused() {
+        for (text, why) in [
+            ("a\t1\nb", "line 2 has no key"),
+            ("# title\na\t1", "line 1 has no key, but line 2"),
+            (" \n", "no records"),
+            ("a\0\t\0", "UTF-16"),
+        ] {
+            assert!(read(text).unwrap_err().contains(why), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn json_is_refused_unless_each_line_is_a_record() {
+        for text in ["[\n  {\"id\": 1},\n  {\"id\": 2}\n]\n", "\u{feff}[1, 2]\r\n", "{\n\t\"id\": 1\n}\n{}"] {
+            assert!(read(text).unwrap_err().contains("jq -c"), "{text}");
+        }
+        assert_eq!(["[1]\n[2]", "a\t[1, 2]", "[INFO] up"].map(|text| read(text).unwrap().len()), [2, 1, 1]);
+    }
+}

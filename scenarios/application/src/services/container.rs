@@ -1,0 +1,169 @@
+//! A service that runs from an image: what its file says, and what the image adds.
+
+use broker_types::lean::LeanMap;
+use scenarios_host::images::{Bind, Image, Library, Stored, User, is_reference};
+use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Docker's, for an image without one.
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/// Docker's default for the interval and for the timeout of a health check.
+const HEALTH_TIME: Duration = Duration::from_secs(30);
+/// A run only waits for the first success, so a longer interval would only delay it.
+const LONGEST_INTERVAL: Duration = Duration::from_secs(1);
+/// The signals with which images ask to be stopped.
+const SIGNALS: [(&str, u8); 8] =
+    [("HUP", 1), ("INT", 2), ("QUIT", 3), ("KILL", 9), ("USR1", 10), ("USR2", 12), ("TERM", 15), ("WINCH", 28)];
+
+/// `None` and empty values stand for those of the image.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Container {
+    /// The name of its image, and other names that are tried after that.
+    pub(crate) images: Vec<String>,
+    pub(crate) entrypoint: Option<Vec<String>>,
+    pub(crate) command: Option<Vec<String>>,
+    pub(crate) user: Option<String>,
+    pub(crate) folder: Option<String>,
+    pub(crate) stop_signal: Option<String>,
+    pub(crate) hostname: Option<String>,
+    pub(crate) has_init: bool,
+    /// Whether the service is also restarted after exit code 0.
+    pub(crate) restarts_always: bool,
+    pub(crate) volumes: Vec<PathBuf>,
+    /// A relative source counts from the folder of its member.
+    pub(crate) binds: Vec<Bind>,
+    /// Only a service that others wait for has one.
+    pub(crate) health: Option<Health>,
+    /// A service of a Compose file gets no variables of ours, and finds no other service on its loopback interface.
+    pub(crate) is_of_compose: bool,
+    /// `network_mode: host`
+    pub(crate) is_on_host: bool,
+    /// Whether the Compose file shows that the service needs Kafka. Such a service does not start before the runs.
+    pub(crate) needs_kafka: bool,
+    pub(crate) resolved: Option<Resolved>,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Health {
+    /// As in a Compose file.
+    pub(crate) test: Vec<String>,
+    pub(crate) interval: Duration,
+    pub(crate) timeout: Duration,
+    pub(crate) start_period: Duration,
+    pub(crate) retries: u32,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Resolved {
+    pub(crate) image: Stored,
+    user: User,
+    pub(crate) stop_signal: u8,
+}
+
+impl Health {
+    /// The time after which Docker calls a container unhealthy.
+    pub(crate) fn patience(&self) -> Duration {
+        self.start_period.saturating_add(self.interval.saturating_mul(self.retries))
+    }
+
+    fn complete(&mut self, image: &Image) -> Result<(), String> {
+        let own = image.config.healthcheck.clone().unwrap_or_default();
+        let times = [
+            (&mut self.interval, own.interval, HEALTH_TIME),
+            (&mut self.timeout, own.timeout, HEALTH_TIME),
+            (&mut self.start_period, own.start_period, Duration::ZERO),
+        ];
+        for (time, of_image, default) in times {
+            let first = [*time, Duration::from_nanos(of_image)].into_iter().find(|time| !time.is_zero());
+            *time = first.unwrap_or(default).min(crate::MAX_TIME_LIMIT);
+        }
+        self.retries = [self.retries, own.retries].into_iter().find(|retries| *retries > 0).unwrap_or(3);
+
+        let test = if self.test.is_empty() { own.test.unwrap_or_default() } else { self.test.clone() };
+        self.test = match test.split_first() {
+            Some((kind, command @ [_, ..])) if kind == "CMD" => command.to_vec(),
+            Some((kind, line @ [_, ..])) if kind == "CMD-SHELL" => [&["/bin/sh".into(), "-c".into()], line].concat(),
+            _ => return Err("a service waits until it is healthy, but it has no `healthcheck`".to_owned()),
+        };
+        Ok(())
+    }
+}
+
+fn signal_number(given: &str) -> Result<u8, String> {
+    let name = given.to_ascii_uppercase();
+    let named = SIGNALS.iter().find(|(known, _)| *known == name.trim_start_matches("SIG")).map(|(_, number)| *number);
+    let unknown = || format!("unknown stop signal `{given:.20}`; give its number in `stop_signal`");
+    named.or(given.parse().ok()).filter(|number| (1..=64).contains(number)).ok_or_else(unknown)
+}
+
+impl Container {
+    pub(crate) fn of_image(name: &str) -> Result<Self, String> {
+        if !is_reference(name) {
+            return Err("`image` is not the name of an image".to_owned());
+        }
+        Ok(Container { images: vec![name.to_owned()], ..Container::default() })
+    }
+
+    pub(crate) fn find(&self, library: &Library) -> Result<Arc<Image>, String> {
+        let other = |why| self.images[1..].iter().find_map(|name| library.find(name).ok()).ok_or(why);
+        library.find(&self.images[0]).or_else(other).map_err(|why| format!("image {}: {why}", self.images[0]))
+    }
+
+    /// Completes itself from its image. Returns the command and all variables.
+    pub(crate) fn resolve(
+        &mut self,
+        image: &Image,
+        name: &String,
+        own: &[(String, String)],
+    ) -> Result<(Vec<String>, LeanMap<String, String>), String> {
+        let config = image.config.clone();
+        // An entry point of the service also drops the command of the image.
+        let arguments = self.command.clone().or(if self.entrypoint.is_some() { None } else { config.cmd });
+        let command =
+            [self.entrypoint.clone().or(config.entrypoint), arguments].map(Option::unwrap_or_default).concat();
+        if command.is_empty() {
+            return Err("neither it nor its image has a command".to_owned());
+        }
+
+        let user = image.user(&self.user.clone().or(config.user).unwrap_or_default())?;
+        let hostname = self.hostname.as_ref().unwrap_or(name);
+        let defaults = [("PATH", PATH), ("HOME", user.home.as_str()), ("HOSTNAME", hostname.as_str())];
+        let of_image = config.env.iter().flatten().filter_map(|entry| entry.split_once('='));
+        let variables = defaults.into_iter().chain(of_image).map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let variables: LeanMap<_, _> = variables.chain(own.iter().cloned()).collect();
+
+        self.folder = Some(image.resolve(&self.folder.clone().or(config.working_dir).unwrap_or_default())?);
+        self.volumes.extend(config.volumes.unwrap_or_default().into_keys().map(PathBuf::from));
+        for target in self.volumes.iter_mut().chain(self.binds.iter_mut().map(|bind| &mut bind.target)) {
+            *target = image.resolve(&target.to_string_lossy())?.into();
+            if target.parent().is_none() {
+                return Err("it mounts a volume at /".to_owned());
+            }
+        }
+        self.health.iter_mut().try_for_each(|health| health.complete(image))?;
+        let signal = self.stop_signal.clone().or(config.stop_signal).filter(|name| !name.is_empty());
+        let stop_signal = signal_number(signal.as_deref().unwrap_or("TERM"))?;
+        self.resolved = Some(Resolved { image: image.stored.clone(), user, stop_signal });
+        Ok((command, variables))
+    }
+
+    /// How its guest starts. `is_new` says that it replaces the container of the last start.
+    pub(crate) fn start(&self, is_new: bool) -> sim_guest::Container {
+        let user = self.resolved.as_ref().map(|resolved| resolved.user.clone()).unwrap_or_default();
+        let mut start = sim_guest::Container::default();
+        (start.user, start.group, start.groups, start.has_init) = (user.id, user.group, user.groups, self.has_init);
+        start.keeps_only = is_new.then(|| self.mount_points().cloned().collect());
+        start.health_check = self.health.as_ref().map(|health| sim_guest::HealthCheck {
+            command: health.test.clone(),
+            interval: health.interval.min(LONGEST_INTERVAL),
+            timeout: health.timeout,
+        });
+        start
+    }
+
+    pub(crate) fn mount_points(&self) -> impl Iterator<Item = &PathBuf> {
+        self.volumes.iter().chain(self.binds.iter().map(|bind| &bind.target))
+    }
+}

@@ -1,0 +1,4 @@
+//! What runs on each host of an application: a command, a service or a container.
+
+pub(crate) mod container;
+pub(crate) mod member;

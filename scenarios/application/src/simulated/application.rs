@@ -1,0 +1,228 @@
+//! A command with its options.
+
+use super::Member;
+use crate::stored::old_formats;
+use crate::stored::recording::{seal, unseal};
+use crate::{Date, Goal, MAX_SIZE, MAX_TIME_LIMIT, add_defaults, extend_retention};
+use broker_security::TestUser;
+use scenarios_file::{MAX_INSTANCES, Scenario};
+use scenarios_program::secrets;
+use scenarios_program::shell::quote;
+use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::time::Duration;
+
+/// The name of the [`CommandOptions`] in the folder of a run.
+pub const COMMAND_OPTIONS: &str = "guests.bin";
+
+/// The default folder of runs. Guests see it empty, because each run changes it.
+pub(crate) const RUNS: &str = "target/trial";
+
+const MAGIC: &[u8] = b"kafka-trial guests\n";
+const VERSION: u8 = 4;
+
+/// The options of a command, which the folder of a run keeps. They have no password.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CommandOptions {
+    pub instances: u32,
+    pub topics: Vec<(String, u32)>,
+    pub goal: Goal,
+    /// For each instance.
+    pub restarts: u32,
+    /// In simulated time.
+    pub time_limit: Duration,
+    pub max_bytes: u64,
+    pub tls: bool,
+    pub users: Vec<String>,
+    /// The arguments that describe the copies.
+    pub copy_flags: Vec<String>,
+    /// `--system` or `--compose`, and `--check`. From a folder, they are only ever printed.
+    pub system: Option<String>,
+    pub check: Option<String>,
+    pub date: Date,
+    pub containers: ContainerFlags,
+}
+
+/// The flags about containers. From a folder, they are only ever printed.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ContainerFlags {
+    /// The file of the system is that of `--compose`.
+    pub is_compose: bool,
+    pub images: Vec<String>,
+    pub services: Vec<String>,
+}
+
+/// What a Compose file describes besides its services.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Compose {
+    /// The brokers of the Compose file, as a file for `--config`.
+    #[serde(skip)]
+    pub cluster: Option<String>,
+    /// The topics that its brokers and jobs create, with their partitions.
+    pub topics: Vec<(String, u32)>,
+    /// Where a run differs from the file.
+    pub(crate) assumptions: Vec<reports::Assumption>,
+    /// The files of variables that were read, relative to its folder.
+    pub(crate) files: Vec<PathBuf>,
+}
+
+/// It has no `Debug`, because of its passwords.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Application {
+    /// The words after `--`. Empty for a system.
+    pub command: Vec<String>,
+    /// Only ever from the command line, or from the file that it names. The check is the last one.
+    pub members: Vec<Member>,
+    /// The file of `--system` or `--compose`.
+    pub system: Option<PathBuf>,
+    pub compose: Compose,
+    /// Where [`Application::set_up`] has left its result.
+    pub prepared: Option<PathBuf>,
+    pub environment: Vec<(OsString, OsString)>,
+    pub folder: OsString,
+    /// Of the users of the options.
+    pub passwords: Vec<String>,
+    pub options: CommandOptions,
+    /// Whether its JVMs get the Java agent, in a run that delays their threads.
+    #[serde(skip)]
+    pub has_agent: bool,
+    /// That of one run.
+    #[serde(skip)]
+    pub machine: scenarios_host::machine::Machine,
+    /// A run ends when this is not zero.
+    #[serde(skip)]
+    pub signal: Arc<AtomicUsize>,
+}
+
+impl CommandOptions {
+    pub const TIME_LIMIT: Duration = Duration::from_secs(600);
+    pub const MAX_BYTES: u64 = 1 << 30;
+
+    /// A replay does not need the line of the check, because the user types it again.
+    #[must_use]
+    pub fn without_secrets(&self) -> Self {
+        let check = self.check.as_ref().map(|line| secrets::known().hide(line).into_owned());
+        CommandOptions { check, ..self.clone() }
+    }
+
+    pub fn encode(&self) -> Vec<u8> {
+        seal(MAGIC, VERSION, self)
+    }
+
+    /// # Errors
+    /// Why the bytes are not such a file.
+    pub fn decode(bytes: &[u8]) -> Result<Self, String> {
+        let (version, content) = unseal(MAGIC, VERSION, "the options of a command", bytes)?;
+        let is_valid = |options: &CommandOptions| {
+            (1..=MAX_INSTANCES).contains(&options.instances)
+                && options.time_limit <= MAX_TIME_LIMIT
+                && options.max_bytes <= MAX_SIZE
+                && options.goal.is_valid()
+                && options.date.is_valid()
+        };
+        let options =
+            if version < VERSION { Self::of_older(version, content) } else { postcard::from_bytes(content).ok() };
+        options.filter(is_valid).ok_or_else(|| "it is damaged".to_owned())
+    }
+
+    fn of_older(version: u8, content: &[u8]) -> Option<Self> {
+        let ((instances, topics), rest) = postcard::take_from_bytes(content).ok()?;
+        let (goal, rest) = match version {
+            1 | 2 => old_formats::take_goal(rest, version == 1)?,
+            _ => old_formats::take_detailed_goal(rest)?,
+        };
+        let ((restarts, time_limit, max_bytes, tls, users, copy_flags), rest) = postcard::take_from_bytes(rest).ok()?;
+        let ((system, check), date) = match version {
+            1 => ((None, None), Date::OF_OLDER_RUNS),
+            2 => (postcard::from_bytes(rest).ok()?, Date::OF_OLDER_RUNS),
+            _ => postcard::from_bytes(rest).ok()?,
+        };
+        Some(CommandOptions {
+            instances,
+            topics,
+            goal,
+            restarts,
+            time_limit,
+            max_bytes,
+            tls,
+            users,
+            copy_flags,
+            system,
+            check,
+            date,
+            containers: ContainerFlags::default(),
+        })
+    }
+
+    /// The end of a line for a shell, with all that no folder supplies: ` --user ann:PASSWORD -- python billing.py`.
+    pub fn typed(&self, command: &[String]) -> String {
+        let users = self.users.iter().map(|name| format!(" --user {}", quote(&format!("{name}:PASSWORD"))));
+        let ContainerFlags { is_compose, images, services } = &self.containers;
+        let programs = [
+            (if *is_compose { "--compose" } else { "--system" }, self.system.as_slice()),
+            ("--service", services),
+            ("--images", images),
+            ("--check", self.check.as_slice()),
+        ];
+        let programs = programs.into_iter().flat_map(|(flag, values)| {
+            values
+                .iter()
+                .map(move |value| format!(" {flag}{}{}", if value.starts_with('-') { '=' } else { ' ' }, quote(value)))
+        });
+        let dashes = command.first().map(|_| " --".to_owned());
+        users.chain(programs).chain(dashes).chain(command.iter().map(|word| format!(" {}", quote(word)))).collect()
+    }
+
+    /// The arguments of `trial run` for a shell, without defaults.
+    fn flags(&self) -> String {
+        let topics = self.topics.iter().map(|(name, count)| format!("--topic {}", quote(&format!("{name}:{count}"))));
+        let others = [
+            (self.instances > 1 && self.system.is_none()).then(|| format!("--instances {}", self.instances)),
+            (self.restarts > 0).then(|| format!("--restarts {}", self.restarts)),
+            (self.time_limit != Self::TIME_LIMIT)
+                .then(|| format!("--time-limit {}", scenarios_file::SimDuration(self.time_limit))),
+            (self.max_bytes != Self::MAX_BYTES)
+                .then(|| format!("--max-size {}", scenarios_file::Bytes(self.max_bytes))),
+            (self.date != Date::default_for(self.goal.feed.as_ref())).then(|| format!("--date {}", self.date)),
+            self.tls.then(|| "--tls".to_owned()),
+        ];
+        let all = topics.chain(self.copy_flags.iter().map(|flag| quote(flag))).chain(others.into_iter().flatten());
+        all.fold(String::new(), |line, flag| format!("{line} {flag}"))
+    }
+}
+
+impl Application {
+    /// What follows the seed and the settings in the command that repeats a run.
+    pub fn arguments(&self) -> String {
+        self.options.flags() + &self.options.typed(&self.command)
+    }
+
+    /// Tells the filter of this process about the variables of its programs, and about the passwords of its users.
+    pub fn register_secrets(&self) {
+        for (name, value) in &self.environment {
+            secrets::learn(&name.to_string_lossy(), &value.to_string_lossy());
+        }
+        for (name, value) in self.members.iter().flat_map(|member| &member.environment) {
+            secrets::learn(name, value);
+        }
+        for password in &self.passwords {
+            secrets::learn("PASSWORD", password);
+        }
+    }
+
+    pub(super) fn users(&self) -> Vec<TestUser> {
+        let users = self.options.users.iter().zip(&self.passwords);
+        users.filter_map(|(name, password)| format!("{name}:{password}").parse().ok()).collect()
+    }
+
+    /// Gives a scenario the topics and the settings that the command needs.
+    pub fn add_defaults(&self, scenario: &mut Scenario) {
+        let CommandOptions { topics, goal, max_bytes, date, .. } = &self.options;
+        // The partitions of `--topic` replace those of the Compose file.
+        add_defaults(scenario, &[&self.compose.topics[..], topics].concat(), goal, *max_bytes);
+        extend_retention(scenario, goal, date.millis);
+    }
+}

@@ -1,0 +1,205 @@
+//! Turns the bytes that reach a service from another one into events, and lets faults hit them.
+//!
+//! A message is what arrives together. So "committed, but the answer was lost" needs no knowledge of any protocol.
+
+mod broken;
+
+use crate::Outside;
+use broken::Breaker;
+use broker_env::{Completion, Connection, ReadHalf, SharedEnv, StreamReader, Timer};
+use bytes::BytesMut;
+use futures_util::FutureExt;
+use scenarios_file::{BreakConnection, ConnectionEnd, EventKind, MessagePoint};
+use scenarios_runner::cluster::mailbox::Interference;
+use scenarios_runner::cluster::state::events::Happened;
+use scenarios_runner::workloads::Scene;
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+/// How long a message waits, so that the steps at it fire first, and the bridge carries them out.
+const TURN_OF_STEPS: Duration = Duration::from_micros(200);
+/// How often a message that is held looks whether it may go on.
+const POLL: Duration = Duration::from_millis(10);
+/// The seconds that Linux waits for an answer to each SYN, before `connect` fails.
+const SYN_TIMEOUTS: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
+
+/// One direction of a connection.
+pub(crate) struct Way {
+    /// The indexes of the client and of the server.
+    pub(crate) ends: (usize, usize),
+    pub(crate) is_answer: bool,
+    pub(crate) world: sim::World,
+    /// Of the receiver.
+    pub(crate) env: SharedEnv,
+    pub(crate) scene: Scene,
+    pub(crate) outside: Arc<Outside>,
+}
+
+/// What the faults do with a message now.
+enum Fate {
+    Arrives,
+    Waits,
+    /// The first half of the message arrives, and the rest waits.
+    IsSplit,
+    /// This many of its bytes arrive before the connection ends.
+    Breaks(ConnectionEnd, usize),
+}
+
+struct Tap {
+    way: Way,
+    /// `None` after a fault has broken the connection.
+    inner: Option<ReadHalf>,
+    breaker: Breaker,
+    message: BytesMut,
+    /// Once it was announced.
+    number: Option<u64>,
+    wait: Option<Timer>,
+}
+
+impl Way {
+    /// Opens a connection to a port of the server's host, unless a fault keeps new connections from the server.
+    pub(crate) fn connect(self, host: String, port: u16) -> Completion<Connection> {
+        let (guest, completion) = Completion::pending();
+        let env = self.env.clone();
+        env.spawn("connect", Box::pin(async move { guest.complete(self.dial(&host, port).await) }));
+        completion
+    }
+
+    async fn dial(self, host: &str, port: u16) -> io::Result<Connection> {
+        for seconds in SYN_TIMEOUTS {
+            if self.is_hit_by(Interference::IgnoreConnections) {
+                self.env.sleep(Duration::from_secs(seconds)).await;
+            } else if self.is_hit_by(Interference::RefuseConnections) {
+                return Err(ErrorKind::ConnectionRefused.into());
+            } else {
+                let connection = self.env.network().connect(host, port).await?;
+                return Ok(self.tap(connection));
+            }
+        }
+        Err(ErrorKind::TimedOut.into())
+    }
+
+    /// Whether the server has this fault now. If so, that counts as an effect of the fault.
+    fn is_hit_by(&self, what: Interference) -> bool {
+        self.scene.shared.mailbox(|mailbox| {
+            let fault = mailbox.active().find(|fault| fault.what == what && fault.instance == self.ends.1);
+            fault.map(|fault| fault.hits += 1).is_some()
+        })
+    }
+
+    pub(crate) fn tap(self, connection: Connection) -> Connection {
+        let (breaker, writer) = Breaker::new(self.env.clone(), connection.writer);
+        let inner = Some(connection.reader);
+        let tap = Tap { way: self, inner, breaker, message: BytesMut::new(), number: None, wait: None };
+        Connection { reader: ReadHalf(Box::new(tap)), writer, ..connection }
+    }
+
+    /// Returns the number of a new message, and whether a step waits for messages.
+    fn announce(&self) -> (u64, bool) {
+        let mut activity = self.outside.activity();
+        activity.messages += 1;
+        activity.conversations.entry(self.ends).or_default()[usize::from(self.is_answer)] += 1;
+
+        let (from, to) = if self.is_answer { (self.ends.1, self.ends.0) } else { self.ends };
+        let event =
+            Happened { instance: Some(to), message: Some((activity.messages, from)), ..EventKind::Message.into() };
+        (activity.messages, self.scene.shared.events(|events| events.announce(event)))
+    }
+
+    /// Applies the faults to the `length` undelivered bytes of a message. A single byte has no middle.
+    fn fate(&self, number: u64, length: usize) -> Fate {
+        self.scene.shared.mailbox(|mailbox| {
+            let mut is_held = false;
+            for fault in &mut mailbox.faults {
+                match fault.what {
+                    Interference::Break(message, BreakConnection { how, at, .. }) if message == number => {
+                        let count = match at {
+                            MessagePoint::Middle if length < 2 => continue,
+                            MessagePoint::Middle => length / 2,
+                            MessagePoint::End => length,
+                            _ => 0,
+                        };
+                        fault.hits = 1;
+                        return Fate::Breaks(how, count);
+                    }
+                    Interference::Split(message) if message == number && fault.hits > 0 => {
+                        is_held |= fault.ended.is_none();
+                    }
+                    Interference::Split(message) if message == number && length >= 2 => {
+                        fault.hits = 1;
+                        return Fate::IsSplit;
+                    }
+                    Interference::Delay(message) if message == number => {
+                        fault.hits = 1;
+                        is_held |= fault.ended.is_none();
+                    }
+                    _ => {}
+                }
+            }
+            if is_held { Fate::Waits } else { Fate::Arrives }
+        })
+    }
+
+    /// The first message starts the schedule, like the first connection to a broker.
+    fn has_schedule(&self) -> bool {
+        self.scene.shared.mailbox(|mailbox| {
+            mailbox.first_contact.get_or_insert(self.world.now());
+            mailbox.has_schedule
+        })
+    }
+}
+
+impl Tap {
+    fn wait_for(&mut self, time: Duration) {
+        self.wait = Some(self.way.env.timer(self.way.env.mono() + time));
+    }
+
+    fn deliver(&mut self, count: usize, into: &mut BytesMut) -> Poll<io::Result<usize>> {
+        into.unsplit(self.message.split_to(count));
+        if self.message.is_empty() {
+            self.number = None;
+        }
+        Poll::Ready(Ok(count))
+    }
+}
+
+impl StreamReader for Tap {
+    fn poll_read(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<io::Result<usize>> {
+        loop {
+            if let Some(timer) = &mut self.wait {
+                ready!(timer.poll_unpin(cx));
+                self.wait = None;
+            }
+            let Some(inner) = &mut self.inner else { return self.breaker.poll_end(cx) };
+            if self.message.is_empty() && ready!(inner.0.poll_read(cx, &mut self.message))? == 0 {
+                return Poll::Ready(Ok(0));
+            }
+
+            let length = self.message.len();
+            match self.number.map(|number| self.way.fate(number, length)) {
+                None if !self.way.has_schedule() => self.wait_for(POLL),
+                None => {
+                    let (number, is_watched) = self.way.announce();
+                    self.number = Some(number);
+                    if is_watched {
+                        self.wait_for(TURN_OF_STEPS);
+                    }
+                }
+                Some(Fate::Arrives) => return self.deliver(length, into),
+                Some(Fate::Waits) => self.wait_for(POLL),
+                Some(Fate::IsSplit) => return self.deliver(length / 2, into),
+                Some(Fate::Breaks(how, count)) => {
+                    self.breaker.disconnect(how);
+                    self.inner = None;
+                    if count > 0 {
+                        // The receiver can read these bytes before it notices the end.
+                        self.wait_for(TURN_OF_STEPS);
+                        return self.deliver(count, into);
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! What a run of an application depended on, and the same application as a replay shows it.
+
+use super::{Application, Member, Role, beside, in_shell};
+use broker_types::lean::LeanSet;
+use reports::guests::Inputs;
+use scenarios_host::machine::{Place, Places, Record, Text, variables};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// The name of a container, and a hash of its command and its variables from which no secret can be guessed.
+fn described(member: &Member) -> (String, String) {
+    let variables = member.environment.iter().flat_map(|(name, value)| [name, value]);
+    let text = member.command.iter().chain(variables).map(String::as_str).collect::<Vec<_>>().join("\0");
+    let hidden = scenarios_program::secrets::known().hide(&text).into_owned();
+    (member.name.clone(), format!("{:04x}", xxhash_rust::xxh3::xxh3_64(hidden.as_bytes()) as u16))
+}
+
+impl Application {
+    /// The files that describe it. No guest reads them, but a replay needs them.
+    pub(super) fn descriptions(&self) -> Vec<PathBuf> {
+        let folder = self.members.iter().find_map(|member| member.folder.as_ref());
+        let of_variables =
+            folder.into_iter().flat_map(|folder| self.compose.files.iter().map(|file| beside(folder, file)));
+        self.system.iter().cloned().chain(of_variables).collect()
+    }
+
+    /// `read` are the files of its own guests.
+    pub(super) fn inputs(&self, read: &LeanSet<PathBuf>) -> Inputs {
+        let files = self.machine.published_files();
+        let file = |path: &PathBuf| (path.display().to_string(), files.hash(path).unwrap_or("unreadable".to_owned()));
+        let environment = self
+            .environment
+            .iter()
+            .map(|(name, value)| (name.display().to_string(), variables::published_hash(name, value)));
+        Inputs {
+            command: self.command.clone(),
+            check: self.options.check.clone(),
+            folder: self.folder.to_string_lossy().into_owned(),
+            environment: environment.collect(),
+            files: read.iter().chain(&self.descriptions()).map(file).collect(),
+            images: self.members.iter().filter_map(Member::image).map(|(name, id)| (name.to_owned(), id)).collect(),
+            containers: self.members.iter().filter(|member| member.container.is_some()).map(described).collect(),
+            cpu_features: sim_guest::cpu_features().into_iter().map(str::to_owned).collect(),
+        }
+    }
+
+    /// Those of this process, and those of its system.
+    pub fn places(&self) -> BTreeMap<Place, Text> {
+        let (mut places, folder) =
+            (Place::of_this_process(), self.members.iter().find_map(|member| member.folder.as_ref()));
+        if let Some((folder, file)) = folder.zip(self.system.as_ref()) {
+            places.extend([(Place::SystemFolder, Text::of(folder)), (Place::SystemFile, Text::of(file))]);
+        }
+        places
+    }
+
+    /// Gives it the folders of a recorded run, also in what the user has typed.
+    pub fn move_to(&mut self, record: &Record, recorded: &Inputs, places: &Places) {
+        let place = |place| record.places.get(&place).map(|path| path.path().to_owned());
+        self.folder = place(Place::WorkingFolder).map_or(self.folder.clone(), Into::into);
+        self.system = self.system.take().map(|own| place(Place::SystemFile).unwrap_or(own));
+
+        let words = self.command.iter_mut().zip(&recorded.command);
+        for (typed, recorded) in words.chain(self.options.check.iter_mut().zip(&recorded.check)) {
+            if places.spellings(typed).contains(recorded) {
+                typed.clone_from(recorded);
+            }
+        }
+
+        for member in &mut self.members {
+            member.folder = member.folder.take().and(place(Place::SystemFolder));
+            match (member.role, &self.options.check) {
+                (Role::Command, _) => member.command.clone_from(&self.command),
+                (Role::Check, Some(line)) => member.command = in_shell(line),
+                _ => {}
+            }
+        }
+    }
+}

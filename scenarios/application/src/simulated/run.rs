@@ -1,0 +1,96 @@
+//! One run of a command inside the simulated world, from its plan to its report. [`crate::real_time`] does the same in real time, and
+//! [`super`] is the half inside the world.
+
+use super::{AGENT, Application, FIRST_PORT};
+use crate::{ClientSetup, Conversations, Ending, Finished, Outside};
+use reports::guests::Guests;
+use scenarios_file::{Action, Scenario, Step};
+use scenarios_host::machine::Machine;
+use scenarios_runner::cluster::NodeSoftware;
+use scenarios_runner::logs;
+use scenarios_runner::phases::Options;
+use sim_guest::RealFiles;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// Returns whether guests find the Java agent.
+fn provide_agent(machine: &Machine) -> bool {
+    if !machine.is_bundle()
+        && let Ok(jar) = scenarios_agent::jar()
+    {
+        machine.mount(AGENT, jar);
+    }
+    machine.status(AGENT.as_ref()).is_ok()
+}
+
+pub fn run(
+    application: &Arc<Application>,
+    scenario: &Scenario,
+    seed: u64,
+    options: &Options,
+    software: Arc<dyn NodeSoftware>,
+    machine: &Machine,
+) -> Finished {
+    application.register_secrets();
+    let own = &application.options;
+    let plan = ClientSetup {
+        ports: (FIRST_PORT..).take(scenario.cluster.brokers as usize).collect(),
+        wall_ms: own.date.millis,
+        has_command: true,
+        restarts: own.restarts,
+        max_bytes: own.max_bytes,
+        goal: own.goal.clone(),
+    };
+    let has_delays = |step: &Step| matches!(&step.action, Action::SlowCommand(fault) if fault.threads.delays.is_some());
+    let has_agent = scenario.steps.iter().any(has_delays) && provide_agent(machine);
+    let application = Arc::new(Application { has_agent, machine: machine.clone(), ..Application::clone(application) });
+    let is_readable =
+        |file: &&PathBuf| file.is_file() || !file.exists() && !file.starts_with("/proc") && !file.starts_with("/dev");
+    application.descriptions().iter().filter(is_readable).for_each(|file| drop(machine.content(file)));
+
+    let outside = Outside::of_guests(plan, application.clone());
+    outside.activity().output.file =
+        options.guest_logs.as_ref().and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG)));
+    let (mut report, checkpoints) =
+        scenarios_runner::phases::run_with(scenario, seed, options, software, outside.clone());
+    let activity = std::mem::take(&mut *outside.activity());
+
+    report.timeline.met_work = Some(activity.profile.met(&report.timeline.faults));
+    application.compose.assumptions.iter().for_each(|assumption| report.timeline.assume(assumption.clone()));
+    if !has_agent && activity.notices.files.iter().any(|file| file.ends_with("libjvm.so")) {
+        let text = "A run without delays of threads has no Java agent, and so no search for deadlocks.";
+        report.timeline.assume(reports::AssumptionKind::NotSearched.minor(text.to_owned()));
+    }
+
+    let mut guests = Guests::default();
+    (guests.instances, guests.notices) =
+        (own.instances, activity.notices.texts(activity.ending.as_ref().is_some_and(Ending::is_failure)));
+    (guests.has_forced_switch, guests.events) = (activity.notices.has_forced_switch, activity.events);
+    // Such a run is not stored.
+    if !options.without_observations {
+        guests.inputs = application.inputs(&activity.notices.files);
+    }
+    let log = activity.output.finish(&mut guests);
+    report.timeline.guests = Some(guests);
+
+    let mut conversations = Conversations::new();
+    for (ends, counts) in &activity.conversations {
+        let (Some(client), Some(server)) = (&application.members[ends.0].service, &application.members[ends.1].service)
+        else {
+            continue;
+        };
+        let (sums, counts) = (
+            conversations.entry((client.clone(), server.clone())).or_default(),
+            activity.busy_conversations.get(ends).unwrap_or(counts),
+        );
+        *sums = [sums[0] + counts[0], sums[1] + counts[1]];
+    }
+    Finished {
+        requests: activity.requests,
+        conversations,
+        profile: activity.profile,
+        results: activity.results,
+        log,
+        ..(report, checkpoints).into()
+    }
+}

@@ -1,0 +1,332 @@
+//! Runs the `setup` of each service in a world of its own, and keeps the disks that result. A container with a volume
+//! has no `setup`, but it initializes that volume at its first start. So it runs there until it is ready.
+//!
+//! That world has a fixed seed and no Kafka. So a campaign needs it only once, and another process gets the same disks again.
+
+use super::environment::{program, read_disk};
+use super::host_names::Directory;
+use super::instance::{Signals, files_of, on_machine};
+use super::{Application, Member, READY_TIME, Role, WARMING_UP, system};
+use crate::Exit;
+use crate::activity::refused_calls::Notices;
+use crate::services::container::Container;
+use broker_env::{Completion, Connection};
+use broker_types::lean::LeanMap;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sim::{HostId, World};
+use sim_guest::{DiskContent, End, Notice};
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::io::{self, Write};
+use std::net::SocketAddrV4;
+use std::os::fd::IntoRawFd;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+/// With the seed of a run, a program would draw the random numbers of its setup again. No user is likely to type this
+/// one.
+const SEED: u64 = 0x9e37_79b9_7f4a_7c15;
+/// For each setup.
+const SETUP_TIME: Duration = Duration::from_secs(600);
+
+const STOP_TIME: Duration = Duration::from_secs(30);
+const POLL: Duration = Duration::from_millis(50);
+/// This many of the last bytes that a host has printed are kept.
+const MAX_OUTPUT: usize = 64 << 10;
+
+/// The lists have an entry for each member.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Prepared {
+    pub(super) disks: Vec<DiskContent>,
+    pub(super) outputs: Vec<Vec<u8>>,
+    /// What the programs have written as assertions, by member and open file.
+    pub(super) assertions: Vec<((usize, u32), Bytes)>,
+    /// The real files that they have read.
+    pub(super) files: Vec<OsString>,
+    pub(super) seen: scenarios_host::machine::Files,
+    pub(super) has_forced_switch: bool,
+    /// The port on which each container has listened once it was initialized.
+    ports: Vec<(usize, u16)>,
+    /// The index of a member whose setup has failed, and how.
+    pub(super) failure: Option<(usize, String)>,
+}
+
+/// What this process has read last.
+static LOADED: Mutex<Option<(PathBuf, Arc<Prepared>)>> = Mutex::new(None);
+
+impl Prepared {
+    #[allow(clippy::disallowed_methods, reason = "the file never changes")]
+    pub(super) fn load(path: &Path) -> io::Result<Arc<Prepared>> {
+        let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, prepared)) = loaded.as_ref().filter(|(known, _)| known == path) {
+            return Ok(prepared.clone());
+        }
+        let prepared = postcard::from_bytes(&std::fs::read(path)?).map_err(io::Error::other)?;
+        Ok(loaded.insert((path.to_owned(), Arc::new(prepared))).1.clone())
+    }
+}
+
+/// Whether a member looks like a database: it has a volume, and does not need Kafka.
+fn initializes_itself(member: &Member) -> bool {
+    let has_data =
+        |container: &Container| container.is_of_compose && !container.volumes.is_empty() && !container.needs_kafka;
+    member.role == Role::Service && member.container.as_ref().is_some_and(has_data)
+}
+
+impl Application {
+    /// Runs the setups, if there are any. One that fails makes each run inconclusive.
+    ///
+    /// # Errors
+    /// The result could not be kept.
+    pub fn set_up(&mut self, machine: &scenarios_host::machine::Machine) -> io::Result<()> {
+        let has_setup = |member: &Member| member.setup.is_some() || initializes_itself(member);
+        if !self.members.iter().any(has_setup) {
+            return Ok(());
+        }
+        let (mut config, application) =
+            (sim::Config::default(), Application { machine: machine.fork(), ..self.clone() });
+        let longest = self.members.iter().map(|member| STOP_TIME + SETUP_TIME * u32::from(has_setup(member)));
+        config.clock.start.0 = self.options.date.of_setup(longest.sum());
+        (config.poll_limit, config.time_limit) = (None, None);
+        let outcome = sim::run(SEED, config, |world| Arc::new(Site::new(world, application)).run());
+        let prepared = outcome.finished().ok_or_else(|| io::Error::other("its simulation has stopped"))?;
+        for (index, port) in &prepared.ports {
+            self.members[*index].port = Some(*port);
+        }
+
+        // Workers read the file through this process, and nothing is left of it after a kill.
+        let mut file = sim_guest::memory_file()?;
+        file.write_all(&postcard::to_allocvec(&prepared).map_err(io::Error::other)?)?;
+        self.prepared = Some(format!("/proc/{}/fd/{}", std::process::id(), file.into_raw_fd()).into());
+        Ok(())
+    }
+}
+
+#[derive(Default)]
+struct State {
+    result: Prepared,
+    notices: Notices,
+    assertion_bytes: usize,
+    /// The members whose setup has ended.
+    done: BTreeSet<usize>,
+    /// The containers whose health check has passed, and those that have tried to reach Kafka.
+    healthy: BTreeSet<usize>,
+    needy: BTreeSet<usize>,
+    /// The processes that run, and how the last one of each member has ended.
+    running: LeanMap<usize, Signals>,
+    ends: LeanMap<usize, End>,
+}
+
+struct Site {
+    world: World,
+    hosts: Vec<HostId>,
+    application: Application,
+    directory: Directory,
+    state: Mutex<State>,
+}
+
+impl Site {
+    fn new(world: World, application: Application) -> Self {
+        let add = |member: &Member| world.add_node(&member.name, Arc::new(|_, _| Box::pin(std::future::pending())));
+        let hosts: Vec<HostId> = application.members.iter().map(add).collect();
+        let directory = Directory::new(&application.members, hosts.iter().map(|host| world.ip(*host)).collect());
+        Site { world, hosts, application, directory, state: Mutex::default() }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn run(self: Arc<Self>) -> Prepared {
+        self.state().result.outputs.resize(self.hosts.len(), Vec::new());
+        let order = system::starting_order(&self.application.members).unwrap_or_default();
+        for &index in &order {
+            if initializes_itself(&self.application.members[index]) && !self.initialize(index).await {
+                continue;
+            }
+            if let Err(how) = self.set_up(index).await {
+                self.state().result.failure = Some((index, how));
+                break;
+            }
+            self.state().done.insert(index);
+        }
+
+        for &index in order.iter().rev() {
+            let signal = self.application.members[index].stop_signal();
+            self.state().running.get(&index).into_iter().for_each(|signals| signals.send(signal));
+            self.end_of(index, STOP_TIME).await;
+            self.world.crash(self.hosts[index]);
+        }
+        let State { result, notices, .. } = std::mem::take(&mut *self.state());
+        let disks = self.hosts.iter().map(|host| read_disk(&self.world, *host)).collect();
+        Prepared {
+            disks,
+            files: notices.files.into_iter().map(Into::into).collect(),
+            has_forced_switch: notices.has_forced_switch,
+            seen: self.application.machine.files(),
+            ..result
+        }
+    }
+
+    /// Starts a container, and returns whether it has become ready. If not, nothing of it is kept, and each run starts
+    /// it anew.
+    async fn initialize(self: &Arc<Self>, index: usize) -> bool {
+        let member = &self.application.members[index];
+        // Servers such as MySQL also open a higher port, which is less known.
+        let port = || self.directory.listeners().iter().find(|(host, _)| *host == index).map(|(_, port)| *port);
+        let has_failed = || {
+            let state = self.state();
+            !state.running.contains_key(&index) || state.needy.contains(&index)
+        };
+        let is_ready = || port().is_some() && (member.health().is_none() || self.state().healthy.contains(&index));
+        self.start(index, &member.command);
+        self.world.wait_for(self.world.now() + READY_TIME, POLL, || is_ready() || has_failed()).await;
+        self.world.sleep(WARMING_UP).await;
+
+        if is_ready() && !has_failed() {
+            let ready = port().map(|port| (index, port));
+            self.state().result.ports.extend(ready);
+            return true;
+        }
+        self.world.crash(self.hosts[index]);
+        self.world.wipe_disk(self.hosts[index]);
+        self.directory.listeners().retain(|(host, _)| *host != index);
+        let mut state = self.state();
+        state.running.remove(&index);
+        state.result.assertions.retain(|((member, _), _)| *member != index);
+        false
+    }
+
+    async fn set_up(self: &Arc<Self>, index: usize) -> Result<(), String> {
+        let Some(command) = &self.application.members[index].setup else { return Ok(()) };
+        self.state().notices.progressed();
+        self.start(index, command);
+        let how = match self.end_of(index, SETUP_TIME).await {
+            Some(End::Exited(0)) => return Ok(()),
+            Some(End::Exited(code)) => Exit::Code(code.into()).phrase(),
+            Some(End::Signaled(signal)) => Exit::Signal(signal.into()).phrase(),
+            Some(End::Failed(failure)) => format!("was ended: {failure}"),
+            _ => format!("did not end within {SETUP_TIME:?}"),
+        };
+        let cause = self
+            .state()
+            .notices
+            .cause()
+            .map(|cause| format!("; {cause}. A setup reaches the services in its `after`, but not Kafka"));
+        Err(format!("its setup {how}{}", cause.unwrap_or_default()))
+    }
+
+    async fn end_of(&self, index: usize, limit: Duration) -> Option<End> {
+        self.world.wait_for(self.world.now() + limit, POLL, || !self.state().running.contains_key(&index)).await;
+        self.state().ends.remove(&index)
+    }
+
+    fn start(self: &Arc<Self>, index: usize, command: &[String]) {
+        let mut program = program(&self.application, (&self.directory, index), &[super::FIRST_PORT], None);
+        program.command = command.iter().map(Into::into).collect();
+        self.world.start(self.hosts[index]);
+
+        let (env, signals) = (
+            self.world.env(self.hosts[index]).expect("just started"),
+            self.state().running.entry(index).or_default().clone(),
+        );
+        let root = self.application.members[index].root(&self.application.machine, &[]).expect("its image is loaded");
+        let mut process = Process { site: self.clone(), index, root, signals };
+        let task = async move {
+            let end = sim_guest::run(env, &program, &mut process).await;
+            process.site.directory.listeners().retain(|(host, _)| *host != index);
+            process.site.state().running.remove(&index);
+            process.site.state().ends.insert(index, end);
+        };
+        self.world.spawn_on(self.hosts[index], "guest", Box::pin(task));
+    }
+}
+
+struct Process {
+    site: Arc<Site>,
+    index: usize,
+    root: Option<Arc<scenarios_host::images::Root>>,
+    signals: Signals,
+}
+
+impl sim_guest::Host for Process {
+    /// A service starts only when a setup needs it, such as a database for a migration.
+    fn connect(&mut self, to: SocketAddrV4) -> Option<Completion<Connection>> {
+        let (site, host, (client, completion)) =
+            (self.site.clone(), self.site.hosts[self.index], Completion::pending());
+        let (server, port) = site.directory.route(self.index, to).filter(|to| site.state().done.contains(&to.0))?;
+        let member = &site.application.members[server];
+        // Other services of a Compose file may need Kafka, and must not have run before.
+        if member.container.as_ref().is_some_and(|container| container.is_of_compose) && !initializes_itself(member) {
+            return None;
+        }
+        let env = site.world.env(host)?;
+        if !site.state().running.contains_key(&server) {
+            site.start(server, &site.application.members[server].command);
+        }
+
+        let task = async move {
+            let listens = || site.directory.listeners().contains(&(server, port));
+            if !listens() {
+                site.world.wait_for(site.world.now() + READY_TIME, POLL, listens).await;
+                site.world.sleep(WARMING_UP).await;
+            }
+            client.complete(env.network().connect(&site.application.members[server].name, port).await);
+        };
+        self.site.world.spawn_on(host, "connect", Box::pin(task));
+        Some(completion)
+    }
+
+    fn accepted(&mut self, mut connection: Connection) -> Connection {
+        self.site.directory.admit(self.index, &mut connection);
+        connection
+    }
+
+    /// The errors of a first start, such as those of a health check that came too early, must not seem to explain a
+    /// run.
+    fn output(&mut self, bytes: &[u8]) {
+        if !initializes_itself(&self.site.application.members[self.index]) {
+            super::instance::keep_end(&mut self.site.state().result.outputs[self.index], bytes, MAX_OUTPUT);
+        }
+    }
+
+    fn note(&mut self, writer: u32, bytes: &[u8]) {
+        let mut state = self.site.state();
+        if state.assertion_bytes <= crate::MAX_ASSERTION_BYTES {
+            state.assertion_bytes += bytes.len();
+            state.result.assertions.push(((self.index, writer), Bytes::copy_from_slice(bytes)));
+        }
+    }
+
+    fn real_files(&mut self) -> Arc<dyn sim_guest::RealFiles> {
+        files_of(self.root.as_ref(), &self.site.application.machine)
+    }
+
+    fn container(&mut self) -> Option<sim_guest::Container> {
+        Some(self.site.application.members[self.index].container.as_ref()?.start(false))
+    }
+
+    fn health_checked(&mut self, end: Option<End>, _: &[u8]) {
+        self.site.state().healthy.extend((end == Some(End::Exited(0))).then_some(self.index));
+    }
+
+    fn digest(&mut self, _: u64) {}
+
+    fn notice(&mut self, notice: Notice) {
+        if let Notice::Listens(port) = notice {
+            self.site.directory.listeners().insert((self.index, port));
+        }
+        let is_broker = |place: &str| self.site.directory.brokers(self.index).any(|(_, to)| to.to_string() == place);
+        if matches!(&notice, Notice::Outside(place) if is_broker(place)) {
+            self.site.state().needy.insert(self.index);
+        }
+        on_machine(self.root.as_ref(), notice).into_iter().for_each(|notice| self.site.state().notices.add(notice));
+    }
+
+    fn poll_signal(&mut self, cx: &mut Context<'_>) -> Poll<u8> {
+        self.signals.poll(false, cx)
+    }
+}

@@ -1,0 +1,317 @@
+//! Reads the file of `--system`. Its errors quote no line, because a line can have a password.
+
+use crate::services::container::Container;
+use crate::services::member::{Member, Role, in_shell};
+use broker_types::lean::{LeanMap, LeanSet};
+use scenarios_file::MAX_INSTANCES;
+use serde::Deserialize;
+use std::io::Read;
+use std::num::{NonZeroU16, NonZeroU32};
+use std::path::Path;
+use toml::{Spanned, Value};
+
+const MAX_BYTES: u64 = 1 << 20;
+const MAX_NAME: usize = 40;
+const MAX_ADDRESSES: usize = 32;
+/// The world has hosts with these names, or with a number after them.
+const RESERVED: [&str; 7] = ["admin", "application", "broker", "check", "clients", "controller", "localhost"];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct File {
+    #[serde(default)]
+    service: LeanMap<Spanned<String>, Service>,
+    check: Option<Check>,
+    kafka: Option<Kafka>,
+    #[serde(default)]
+    flags: toml::Table,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "the table [kafka]")]
+struct Kafka {
+    addresses: Vec<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a table such as [service.db]")]
+struct Service {
+    command: Option<Value>,
+    image: Option<String>,
+    setup: Option<String>,
+    port: Option<NonZeroU16>,
+    instances: Option<NonZeroU32>,
+    #[serde(default)]
+    after: Vec<String>,
+    #[serde(default)]
+    once: bool,
+    environment: Option<Value>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "the table [check]")]
+struct Check {
+    command: String,
+    environment: Option<Value>,
+}
+
+pub struct System {
+    /// The hosts in the order of the file, and the check after them.
+    pub members: Vec<Member>,
+    /// The keys of the table `[flags]`, with their values as a command line has them.
+    pub flags: Vec<(String, Vec<String>)>,
+}
+
+/// # Errors
+/// What is wrong with the file.
+pub fn read_system(path: &Path) -> Result<System, String> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)
+        .and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes))
+        .map_err(|error| error.to_string())?;
+    if bytes.len() as u64 > MAX_BYTES {
+        return Err(format!("it has more than {} MiB", MAX_BYTES >> 20));
+    }
+    let text =
+        String::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or("it is not UTF-8; save it as UTF-8")?;
+
+    // Its commands name files beside it.
+    let folder = path.with_file_name(".").canonicalize().ok().filter(|_| path.is_file());
+    let mut system = parse(&text.trim_start_matches('\u{feff}').replace("\r\n", "\n"))?;
+    system.members.iter_mut().for_each(|member| member.folder.clone_from(&folder));
+    Ok(system)
+}
+
+fn parse(text: &str) -> Result<System, String> {
+    let file: File = toml::from_str(text).map_err(|error| {
+        let line =
+            text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
+        format!("line {line}: {}", error.message())
+    })?;
+    let in_order: LeanMap<usize, _> =
+        file.service.iter().map(|(name, service)| (name.span().start, (name.get_ref(), service))).collect();
+    let services: Vec<(&String, &Service)> = in_order.into_values().collect();
+    let hosts: u64 = services.iter().map(|(_, service)| u64::from(service.count())).sum();
+    if !(1..=MAX_INSTANCES.into()).contains(&hosts) {
+        return Err(format!("it has {hosts} instances in tables such as [service.db]; expected 1 to {MAX_INSTANCES}"));
+    }
+
+    let mut members = Vec::new();
+    for (name, service) in &services {
+        members.extend(service.members(name, &services).map_err(|why| format!("service `{name}`: {why}"))?);
+    }
+    if let Some(twice) = members
+        .iter()
+        .find(|one| members.iter().any(|other| other.service != one.service && other.is_called(&one.name)))
+    {
+        return Err(format!("a service and an instance of another one are both called `{}`", twice.name));
+    }
+    starting_order(&members).map_err(|circle| format!("`after` {circle}"))?;
+
+    if let Some(Check { command, environment }) = file.check {
+        let environment = line("command", &command)
+            .and_then(|_| variables(environment.as_ref()))
+            .map_err(|why| format!("[check]: {why}"))?;
+        members.push(Member { environment, ..Member::of_check(&command) });
+    }
+
+    let addresses = file.kafka.map(|kafka| kafka.addresses).unwrap_or_default();
+    if addresses.len() > MAX_ADDRESSES {
+        return Err(format!("`kafka.addresses` has more than {MAX_ADDRESSES} entries"));
+    }
+    for (number, text) in (1..).zip(addresses) {
+        let address = address(&text, &members).map_err(|why| format!("entry {number} of `kafka.addresses`: {why}"))?;
+        members.iter_mut().for_each(|member| member.brokers.push(address.clone()));
+    }
+
+    let flags = file.flags.into_iter().map(|(key, value)| flag(key, value)).collect::<Result<_, _>>()?;
+    Ok(System { members, flags })
+}
+
+fn flag(key: String, value: Value) -> Result<(String, Vec<String>), String> {
+    let text = |value: Value| match value {
+        Value::String(text) => Ok(text),
+        Value::Datetime(date) => Ok(date.to_string()),
+        Value::Integer(_) | Value::Boolean(_) => Ok(value.to_string()),
+        _ => Err(format!("[flags]: `{key}` must be a text in quotes, a whole number, or a list of them")),
+    };
+    let values = match value {
+        Value::Array(values) => values.into_iter().map(text).collect::<Result<_, _>>()?,
+        value => vec![text(value)?],
+    };
+    Ok((key, values))
+}
+
+/// The host and the port of a broker.
+fn address(text: &str, members: &[Member]) -> Result<(String, u16), String> {
+    const SHAPE: &str = "expected one host and its port, without a protocol: \"kafka:29092\"";
+    let (host, port) = text.trim().split_once(':').ok_or(SHAPE)?;
+    let (host, port) = (host.to_ascii_lowercase(), port.parse::<NonZeroU16>().or(Err(SHAPE))?.get());
+    if !(1..=253).contains(&host.len())
+        || !host.chars().all(|char| char.is_ascii_alphanumeric() || "._-".contains(char))
+    {
+        return Err(SHAPE.to_owned());
+    }
+
+    let is_loopback = super::host_names::fixed_address(&host).is_some_and(|address| address.is_loopback());
+    let has_it =
+        |member: &&Member| member.name == host || member.is_called(&host) || is_loopback && member.port == Some(port);
+    match members.iter().find(has_it) {
+        Some(member) => Err(format!("`{}` has that address already", member.name)),
+        None => Ok((host, port)),
+    }
+}
+
+impl Service {
+    fn count(&self) -> u32 {
+        self.instances.map_or(1, NonZeroU32::get)
+    }
+
+    fn members(&self, name: &String, all: &[(&String, &Service)]) -> Result<Vec<Member>, String> {
+        check_name(name)?;
+        if let Some(unknown) = self.after.iter().find(|wanted| all.iter().all(|(name, _)| name != wanted)) {
+            let known: Vec<&str> = all.iter().map(|(name, _)| name.as_str()).collect();
+            return Err(format!("unknown service `{unknown}` in `after`; expected one of {}", known.join(", ")));
+        }
+        let is_unique =
+            |port: &NonZeroU16| all.iter().all(|(other, service)| *other == name || service.port != Some(*port));
+        let command = self.command.as_ref().map(arguments).transpose()?;
+        let container = self.image.as_deref().map(Container::of_image).transpose()?;
+        if command.is_none() && container.is_none() {
+            return Err("missing field `command`, or `image`".to_owned());
+        }
+
+        let of_hosts = all.iter().flat_map(|(name, service)| (0..service.count()).map(|_| *name));
+        let first = Member {
+            name: name.clone(),
+            role: if self.once { Role::Once } else { Role::Service },
+            command: command.clone().unwrap_or_default(),
+            container: container.map(|container| Container {
+                command,
+                volumes: vec![super::environment::DATA.into()],
+                ..container
+            }),
+            published: Vec::from_iter(self.port.filter(is_unique).map(|port| (port.get(), port.get()))),
+            setup: self.setup.as_ref().map(|text| line("setup", text)).transpose()?,
+            port: self.port.map(NonZeroU16::get),
+            after: of_hosts.enumerate().filter(|(_, name)| self.after.contains(name)).map(|(index, _)| index).collect(),
+            environment: variables(self.environment.as_ref())?,
+            ..Member::default()
+        };
+        Ok(first.instances(self.count()))
+    }
+}
+
+fn check_name(name: &str) -> Result<(), String> {
+    let is_allowed = |char: char| char.is_ascii_lowercase() || char.is_ascii_digit() || "-_".contains(char);
+    if !name.starts_with(char::is_alphabetic) || !name.chars().all(is_allowed) || name.len() > MAX_NAME {
+        return Err(format!(
+            "expected a name of at most {MAX_NAME} small letters, digits, `-` and `_`, with a letter first"
+        ));
+    }
+    match RESERVED.contains(&name.trim_end_matches(|char: char| char.is_ascii_digit() || char == '-')) {
+        true => Err("the simulation uses that name itself; choose another one".to_owned()),
+        false => Ok(()),
+    }
+}
+
+/// A name for the host of a service of a Compose file, which allows more names than we do.
+pub(super) fn host_name(service: &str) -> String {
+    let plain = |char: char| if char.is_ascii_alphanumeric() || char == '_' { char.to_ascii_lowercase() } else { '-' };
+    let name: String = service.chars().map(plain).collect();
+    if check_name(&name).is_ok() { name } else { format!("service-{name:.32}") }
+}
+
+/// A line for a shell, or a list of arguments.
+fn arguments(command: &Value) -> Result<Vec<String>, String> {
+    let word = |word: &Value| word.as_str().filter(|word| !word.contains('\0')).map(str::to_owned);
+    let words = command.as_array().filter(|words| !words.is_empty()).and_then(|words| words.iter().map(word).collect());
+    match command {
+        Value::String(text) => line("command", text),
+        _ => words.ok_or_else(|| "`command` must be a text in quotes, or a list of them".to_owned()),
+    }
+}
+
+fn line(key: &str, text: &str) -> Result<Vec<String>, String> {
+    if text.trim().is_empty() || text.contains('\0') {
+        Err(format!("`{key}` is empty, or has a zero byte"))
+    } else {
+        Ok(in_shell(text))
+    }
+}
+
+fn variables(given: Option<&Value>) -> Result<Vec<(String, String)>, String> {
+    let table =
+        given.map(|value| value.as_table().ok_or("`environment` must be a table: { PGHOST = \"db\" }")).transpose()?;
+    let variable = |(name, value): (&String, &Value)| match value {
+        _ if name.is_empty() || name.contains(['=', '\0']) => Err("`environment` has an invalid name".to_owned()),
+        _ if super::environment::is_ours(name) => {
+            Err(format!("trial sets {name} itself; remove it from `environment`"))
+        }
+        Value::String(text) if !text.contains('\0') => Ok((name.clone(), text.clone())),
+        Value::Integer(_) | Value::Boolean(_) => Ok((name.clone(), value.to_string())),
+        _ => Err(format!("the value of {name} must be a text in quotes")),
+    };
+    table.into_iter().flatten().map(variable).collect()
+}
+
+/// The indexes of all members, each behind those that it waits for.
+///
+/// # Errors
+/// The end of a sentence that names a circle.
+pub(super) fn starting_order(members: &[Member]) -> Result<Vec<usize>, String> {
+    let (mut order, mut left) = (Vec::new(), LeanSet::from_iter(0..members.len()));
+    while let Some(first) = left.first() {
+        let mut path = vec![*first];
+        while let Some(next) = members[path[path.len() - 1]].after.iter().find(|index| left.contains(index)) {
+            if let Some(start) = path.iter().position(|index| index == next) {
+                let names: Vec<&str> =
+                    path[start..].iter().chain([next]).filter_map(|index| members[*index].service.as_deref()).collect();
+                return Err(format!("has a circle, so these never start: {}", names.join(" waits for ")));
+            }
+            path.push(*next);
+        }
+        order.extend(path.last().and_then(|last| left.take(last)));
+    }
+    Ok(order)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hosts_keep_the_order_of_the_file_and_start_in_that_of_after() {
+        let members = parse("service.z = { command = 'x', after = ['a'] }\nservice.a = { command = 'x', instances = 2 }\ncheck.command = 'y'").unwrap().members;
+        assert_eq!(members.iter().map(|member| &member.name).collect::<Vec<_>>(), ["z", "a-1", "a-2", "check"]);
+        assert_eq!(starting_order(&members), Ok(vec![1, 2, 0, 3]));
+    }
+
+    #[test]
+    fn each_mistake_is_named_and_no_value_is_quoted() {
+        for (a, b, why) in [
+            ("after = ['b']", "after = ['a']", "a waits for b waits for a"),
+            ("after = ['b']", "after = ['b']", "start: b waits for b"),
+            ("image = '-o x'", "", "not the name of an image"),
+            ("", "[service.c]\ncommand = []", "or a list of them"),
+            ("", "[service.c]\nport = 1", "missing field `command`"),
+            ("after = ['c']", "", "unknown service `c`"),
+            ("instances = 4000000000", "instances = 4000000000", "expected 1 to 16"),
+            ("ports = 1", "", "line 3: unknown field `ports`"),
+            ("environment = 'A=hunter2'", "", "must be a table"),
+            ("environment = { A = hunter2 }", "", "line 3"),
+            ("environment.KAFKA_TRIAL_DIR = 'hunter2'", "", "trial sets KAFKA_TRIAL_DIR"),
+            ("instances = 2", "[service.a-1]\ncommand = 'x'", "both called `a-1`"),
+            ("", "[service.broker-1]\ncommand = 'x'", "uses that name"),
+            ("", "[service.'../x']\ncommand = 'x'", "small letters"),
+            ("", "[kafka]\naddresses = ['k:1', 'PLAINTEXT://k:2']", "entry 2 of `kafka.addresses`: expected one host"),
+            ("", "[kafka]\naddresses = ['a:9092']", "`a` has that address"),
+            ("port = 7", "[kafka]\naddresses = ['localhost:7']", "`a` has that address"),
+            ("", "[check]\ncommand = ' '", "is empty"),
+        ] {
+            let error =
+                parse(&format!("[service.a]\ncommand = 'x'\n{a}\n[service.b]\ncommand = 'x'\n{b}")).err().unwrap();
+            assert!(error.contains(why) && !error.contains("hunter2"), "{error}");
+        }
+    }
+}

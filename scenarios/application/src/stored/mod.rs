@@ -1,0 +1,4 @@
+//! The formats in which run folders store an application's run, with the readers of their older versions.
+
+pub(crate) mod old_formats;
+pub(crate) mod recording;

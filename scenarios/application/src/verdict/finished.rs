@@ -1,0 +1,52 @@
+//! What a run leaves.
+
+use crate::{Profile, Recording};
+use broker_wire::ApiKey;
+use reports::RunReport;
+use sim::trace::Checkpoint;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tempfile::NamedTempFile;
+
+/// For each service and another one that it has connected to, the number of messages that it sent, and that it got.
+pub type Conversations = BTreeMap<(String, String), [u64; 2]>;
+
+pub struct Finished {
+    pub report: RunReport,
+    pub checkpoints: Vec<Checkpoint>,
+    /// The number of requests that an application sent.
+    pub requests: BTreeMap<ApiKey, u64>,
+    pub conversations: Conversations,
+    pub profile: Profile,
+    /// The last value of each key that it wrote, with `--expect same-result`.
+    pub results: crate::input::last_values::Results,
+    /// What it printed inside the world.
+    pub log: Vec<u8>,
+    /// What it printed in real time, if that was kept.
+    pub log_file: Option<NamedTempFile>,
+    /// Repeats a run in real time.
+    pub recording: Option<Recording>,
+    /// The time by which the world fell behind the real clock.
+    pub given_up: Duration,
+    /// It has recorded what the guests saw.
+    pub machine: scenarios_host::machine::Machine,
+}
+
+impl From<(RunReport, Vec<Checkpoint>)> for Finished {
+    fn from((report, checkpoints): (RunReport, Vec<Checkpoint>)) -> Self {
+        let (requests, conversations, results, log, given_up, machine) = Default::default();
+        Finished {
+            report,
+            checkpoints,
+            requests,
+            conversations,
+            results,
+            log,
+            profile: Profile::default(),
+            log_file: None,
+            recording: None,
+            machine,
+            given_up,
+        }
+    }
+}

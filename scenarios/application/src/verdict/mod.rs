@@ -1,0 +1,9 @@
+//! The checks of an application, and the explanations of its failures.
+
+mod copies;
+mod diagnosis;
+pub(crate) mod finished;
+mod requirements;
+pub mod same_result;
+mod summary;
+pub(crate) mod user_check;

@@ -1,0 +1,36 @@
+//! A power loss at each point of the disks' work in one run.
+//!
+//! A node waits for the runner at each point that a step counts. All runs have that step, so they are the same up to their power loss.
+
+use scenarios_runner::phases::Options;
+use scenarios_spec::RunSpec;
+use std::sync::atomic::Ordering;
+
+/// The largest `nth` of a step.
+const LAST: u32 = 1_000_000;
+/// The most points of one campaign.
+const MAX_RUNS: u64 = 20_000;
+
+/// Returns the number of points of a run, and all of them, or `most` at even distances.
+pub fn choose(mut spec: RunSpec, most: Option<u64>) -> Result<(u64, Vec<u32>), String> {
+    if spec.scenario.cluster.software.is_derived {
+        return Err("--crash-points works only with our broker and its own reports".to_owned());
+    }
+
+    // A power loss that never comes counts the points.
+    spec.add_crash_point(LAST);
+    let options = Options { without_observations: true, ..Options::default() };
+    let report = spec.run(&options).report;
+    if let Some(failure) = reports::failure(&report) {
+        return Err(format!("the run fails without a power loss. {failure} See: {}", report.reproduce));
+    }
+
+    let points = options.status.disk_points.load(Ordering::Relaxed).min(LAST.into());
+    let runs = points.min(most.unwrap_or(u64::MAX));
+    if runs > MAX_RUNS {
+        return Err(format!(
+            "the run has {points} crash points, and {MAX_RUNS} are allowed; shorten it, or sample them with --runs"
+        ));
+    }
+    Ok((points, (0..runs).map(|k| u32::try_from(k * points / runs + 1).unwrap_or(LAST)).collect()))
+}

@@ -1,0 +1,137 @@
+//! The scenarios that come with the program, and loading scenarios for the command line.
+
+pub(crate) mod release_suite;
+
+use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
+use super::read::{MAX_FILE_BYTES, parse, parse_bytes_for};
+use super::supported::check_supported_for;
+use crate::grammar::client_kind::ClientKind;
+use crate::grammar::scenario::Scenario;
+use crate::suggestions;
+use serde::Serialize;
+use std::io::Read;
+use std::path::Path;
+
+/// The path and the text of each file. Simple topics come first.
+const CATALOG: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/catalog.rs"));
+
+/// An entry of `trial scenario list`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct CatalogEntry {
+    pub name: String,
+    pub question: String,
+    /// Its path in the repository.
+    pub path: String,
+    pub tags: Vec<String>,
+}
+
+impl CatalogEntry {
+    /// Whether commands that run the whole catalog include it.
+    #[must_use]
+    pub fn is_default(&self) -> bool {
+        !self.has_tag("slow")
+    }
+
+    /// Whether a violation is its expected result.
+    #[must_use]
+    pub fn fails_on_purpose(&self) -> bool {
+        self.has_tag("fails-on-purpose")
+    }
+
+    #[doc(hidden)]
+    pub fn is_in(&self, folder: &str) -> bool {
+        self.path.rsplit('/').nth(1) == Some(folder.trim_end_matches('/'))
+    }
+
+    fn has_tag(&self, tag: &str) -> bool {
+        self.tags.iter().any(|one| one == tag)
+    }
+}
+
+/// A scenario with the text it was read from.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Loaded {
+    pub scenario: Scenario,
+    /// The name of the file in error messages.
+    pub file: String,
+    pub text: String,
+}
+
+/// # Panics
+///
+/// If a file of the catalog is invalid. A test reads them all.
+#[must_use]
+pub fn list_catalog() -> Vec<CatalogEntry> {
+    let entry = |(path, text): &(&str, &str)| {
+        let scenario = parse(path, text).unwrap_or_else(|errors| panic!("{errors}"));
+        CatalogEntry {
+            name: scenario.name,
+            question: scenario.question,
+            path: (*path).to_string(),
+            tags: scenario.tags,
+        }
+    };
+    CATALOG.iter().map(entry).collect()
+}
+
+/// The scenario with that name, of the catalog or of the set of `trial verify`.
+///
+/// # Panics
+///
+/// As [`list_catalog`].
+#[must_use]
+pub fn find(name: &str) -> Option<Loaded> {
+    let &(file, text) = CATALOG.iter().chain(release_suite::KEPT).find(|(path, _)| name_of(path) == name)?;
+    let scenario = parse(file, text).unwrap_or_else(|errors| panic!("{errors}"));
+    Some(Loaded { scenario, file: file.to_owned(), text: text.to_owned() })
+}
+
+/// The name of the catalog that is closest to an unknown one.
+#[must_use]
+pub fn nearest_name(name: &str) -> Option<&'static str> {
+    suggestions::closest(name, CATALOG.iter().map(|(path, _)| name_of(path)))
+}
+
+/// A scenario has the same name as its file.
+fn name_of(path: &'static str) -> &'static str {
+    path.rsplit('/').next().and_then(|file| file.strip_suffix(".toml")).unwrap_or(path)
+}
+
+/// Reads a scenario file, and checks that this version can run it.
+///
+/// # Errors
+///
+/// Every error in the file. A file that cannot be read is one error without a position.
+pub fn check(path: &Path) -> Result<Loaded, Diagnostics> {
+    check_for(ClientKind::Own, path)
+}
+
+pub fn check_for(clients: ClientKind, path: &Path) -> Result<Loaded, Diagnostics> {
+    let file = path.display().to_string();
+    let unreadable = |why: std::io::Error| {
+        Diagnostics::new(
+            &file,
+            "",
+            vec![Diagnostic::new(DiagnosticKind::Syntax, None, format!("cannot read the file: {why}"))],
+        )
+    };
+    let mut bytes = Vec::new();
+    // Stops one byte after the limit, because some devices never end.
+    let limit = u64::try_from(MAX_FILE_BYTES).unwrap_or(u64::MAX) + 1;
+    open(path).map_err(&unreadable)?.take(limit).read_to_end(&mut bytes).map_err(&unreadable)?;
+    let scenario = parse_bytes_for(clients, &file, &bytes)?;
+    let text = String::from_utf8_lossy(&bytes).into_owned();
+    check_supported_for(clients, &file, &text, &scenario)?;
+    Ok(Loaded { scenario, file, text })
+}
+
+#[allow(clippy::disallowed_methods, reason = "the command line reads a user's file before any simulation starts")]
+fn open(path: &Path) -> std::io::Result<std::fs::File> {
+    std::fs::File::open(path)
+}
+
+/// The text of a new scenario that runs as it is. Comments explain what to change.
+#[must_use]
+pub fn new_template(name: &str) -> String {
+    include_str!("template.toml").replace("NAME", name)
+}

@@ -1,0 +1,15 @@
+//! The types of a scenario. Each action also reads its own arguments, through [`fields`].
+
+pub(crate) mod action;
+pub(crate) mod client_kind;
+pub(crate) mod cluster;
+pub(crate) mod fields;
+pub(crate) mod kafka_configs;
+pub(crate) mod limits;
+pub(crate) mod preset;
+pub(crate) mod run;
+pub(crate) mod scenario;
+pub(crate) mod schema;
+pub(crate) mod timers;
+pub(crate) mod values;
+pub(crate) mod workload;

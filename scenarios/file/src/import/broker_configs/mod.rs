@@ -1,0 +1,164 @@
+//! The files in which operators keep the settings of brokers. Any value can be a secret, so no message here has one.
+
+pub mod compose;
+mod images;
+mod listings;
+mod mounts;
+mod node;
+mod roles;
+mod strimzi;
+#[cfg(test)]
+mod tests;
+mod yaml;
+
+use super::properties::other_format;
+use crate::suggestions;
+use broker_node::KafkaKey;
+use node::Node;
+use reports::AssumptionKind::Setting;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+type Properties = BTreeMap<String, String>;
+
+/// The most nodes or clusters in one file.
+const MAX_NODES: usize = 1000;
+
+#[derive(Default)]
+pub(crate) struct Found {
+    /// A resource of Strimzi counts as one node.
+    nodes: Vec<Node>,
+    /// Values that `kafka-configs` has set for the whole cluster. They replace those in the files of brokers and controllers.
+    cluster_wide: Properties,
+    /// The files list all such values.
+    shows_cluster_wide: bool,
+    /// The file also lists the keys that nobody has set.
+    has_defaults: bool,
+    /// A Compose file or a resource describes a cluster even without any key.
+    may_be_empty: bool,
+    pub(crate) notes: Vec<String>,
+    pub(crate) assumptions: Vec<reports::Assumption>,
+}
+
+/// Reads the files of one cluster, each with its name. `check` can refuse the keys of a file.
+pub(crate) fn read_all(files: &[(&str, &[u8])], check: fn(&Properties) -> Result<(), String>) -> Result<Found, String> {
+    let mut all = Found::default();
+    for (index, (name, bytes)) in files.iter().enumerate() {
+        let named = |text: String| if files.len() > 1 { format!("{name}: {text}") } else { text };
+        let mut found = read(bytes).and_then(|found| found.checked(check)).map_err(named)?;
+        for node in &mut found.nodes {
+            node.file = index;
+            if files.len() > 1 {
+                node.name = if node.name.is_empty() { (*name).to_owned() } else { format!("{} of {name}", node.name) };
+            }
+        }
+
+        for (key, value) in found.cluster_wide {
+            if all.cluster_wide.insert(key.clone(), value.clone()).is_some_and(|earlier| earlier != value) {
+                let key = suggestions::shortened(broker_node::shown_key(&key, &value));
+                return Err(named(format!("an earlier file has another {key} for the whole cluster")));
+            }
+        }
+        all.shows_cluster_wide |= found.shows_cluster_wide;
+        all.nodes.extend(found.nodes);
+        all.notes.extend(found.notes.into_iter().map(named));
+        all.assumptions.extend(found.assumptions);
+    }
+
+    all.fill_gaps();
+    Ok(all)
+}
+
+impl Found {
+    /// Checks the keys of one file, and removes those that it lists although nobody has set them.
+    fn checked(mut self, check: fn(&Properties) -> Result<(), String>) -> Result<Self, String> {
+        let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
+        let listed = self.listed();
+        check(&listed)?;
+        if !self.may_be_empty && !listed.keys().any(|name| known(name).is_some()) {
+            return Err("the file has none of Kafka's broker keys".to_owned());
+        }
+
+        for node in self.nodes.iter_mut().filter(|node| self.has_defaults && node.gap.is_none()) {
+            node.properties.retain(|name, value| !known(name).is_some_and(|key| key.is_default(value)));
+        }
+        Ok(self)
+    }
+
+    /// Each key that any node has, with one of its values.
+    fn listed(&self) -> Properties {
+        let of_nodes = self.nodes.iter().flat_map(|node| node.properties.iter().chain(&node.dynamic));
+        of_nodes.chain(&self.cluster_wide).map(|(key, value)| (key.clone(), value.clone())).collect()
+    }
+
+    /// Completes each node that has a gap from a whole node in another file, such as the file that a service mounts.
+    fn fill_gaps(&mut self) {
+        let (mut incomplete, mut whole): (Vec<_>, Vec<_>) = self.nodes.drain(..).partition(|node| node.gap.is_some());
+        let mut used = vec![false; whole.len()];
+        for node in &mut incomplete {
+            let candidates = whole.iter().enumerate().filter(|(_, other)| other.file != node.file);
+            let same_role = candidates.filter(|(_, other)| other.is_broker() == node.is_broker());
+            let has_other_id = |other: &Node| other.properties.get("node.id") != node.properties.get("node.id");
+            let Some((index, other)) = same_role.min_by_key(|(_, other)| has_other_id(other)) else { continue };
+
+            let [name, source] = [&node.name, &other.name].map(|name| suggestions::shortened(name));
+            self.assumptions
+                .push(Setting.minor(format!("The settings that {name} does not show are those of {source}.")));
+            node.complete_from(other);
+            used[index] = true;
+        }
+
+        let mut used = used.into_iter();
+        whole.retain(|_| used.next() == Some(false));
+        self.nodes = [whole, incomplete].concat();
+    }
+}
+
+/// Recognizes the format by the content.
+fn read(bytes: &[u8]) -> Result<Found, String> {
+    let text = decode(bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    // Text that was copied from a web page can have spaces that do not break.
+    let text = text.replace('\u{a0}', " ");
+    let found = match other_format(&text) {
+        _ if listings::is_log(&text) => listings::logged(&text),
+        _ if listings::is_description(&text) => listings::described(&text)?,
+        Some("YAML" | "JSON") => read_yaml(&text)?,
+        _ if text.lines().any(|line| line.starts_with("services:") || line.starts_with("apiVersion:")) => {
+            read_yaml(&text)?
+        }
+        _ => Found { nodes: vec![Node::new(String::new(), crate::read_properties(bytes)?)], ..Found::default() },
+    };
+    if found.nodes.len() > MAX_NODES {
+        return Err(format!("it describes more than {MAX_NODES} nodes"));
+    }
+    Ok(found)
+}
+
+fn read_yaml(text: &str) -> Result<Found, String> {
+    let documents = yaml::documents(text)?;
+    if documents.iter().any(|document| document["services"].is_object()) {
+        return compose::read(&documents);
+    }
+    strimzi::read(&documents)
+}
+
+/// PowerShell saves the output of a command as UTF-16.
+#[must_use]
+pub fn decode(bytes: &[u8]) -> String {
+    let unit = match bytes {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        _ => return String::from_utf8_lossy(bytes).into_owned(),
+    };
+    String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
+}
+
+/// A value as in server.properties. `None` if it is null or a table.
+fn scalar(value: &Value) -> Option<String> {
+    match value {
+        Value::Null | Value::Object(_) => None,
+        Value::String(text) => Some(text.trim().to_owned()),
+        Value::Array(items) => Some(items.iter().map(scalar).collect::<Option<Vec<_>>>()?.join(",")),
+        other => Some(other.to_string()),
+    }
+}

@@ -1,0 +1,347 @@
+//! Settings from outside the scenario's file: `--config` and `--set`.
+//!
+//! They change the [`Scenario`] itself, so the nodes, the judge and the stored run all have the same values.
+
+use super::client_settings;
+use super::described_cluster::is_simulated;
+use super::size_keys::Size;
+use crate::grammar::cluster::Config;
+use crate::grammar::cluster::given_settings::Given;
+use crate::grammar::kafka_configs::check_value;
+use crate::grammar::kafka_configs::client_keys;
+use crate::grammar::kafka_configs::{self, Complaint, ConfigScope, SET_AUTOMATICALLY, config_keys};
+use crate::grammar::scenario::Scenario;
+use crate::grammar::values::config_value::ConfigValue;
+use crate::suggestions;
+use broker_node::{KafkaKey, KeyState};
+use reports::Assumption;
+use reports::AssumptionKind::{Ignored, Setting};
+use std::collections::BTreeMap;
+
+#[derive(Debug, Default)]
+pub struct Overrides {
+    nodes: Config,
+    topics: Config,
+    clients: BTreeMap<String, String>,
+    sizes: Vec<Size>,
+    /// All keys to which the files give a value.
+    file_keys: Vec<String>,
+    has_file: bool,
+    assumptions: Vec<Assumption>,
+}
+
+impl Overrides {
+    /// Adds one `KEY=VALUE`. A key of brokers applies to all nodes, one of topics to all topics, and one of clients to the workloads.
+    pub fn set(&mut self, assignment: &str) -> Result<(), String> {
+        let (name, value) = assignment.split_once('=').ok_or("expected KEY=VALUE: min.insync.replicas=2")?;
+        let (name, value) = (name.trim(), typed(value));
+        if let Some(size) = Size::parse(name, &value.to_string()) {
+            self.sizes.push(size?);
+            return Ok(());
+        }
+
+        let is_in = |scope| config_keys(scope).any(|key| key.name == name);
+        if client_keys::KEYS.iter().any(|(key, ..)| *key == name) {
+            self.clients.insert(name.to_owned(), value.to_string());
+            if !is_in(ConfigScope::Broker) {
+                return Ok(());
+            }
+        } else if !is_in(ConfigScope::Broker) && !is_in(ConfigScope::Topic) && !client_keys::UNSUPPORTED.contains(&name)
+        {
+            let of_nodes = config_keys(ConfigScope::Broker).map(|key| key.name);
+            let near = suggestions::closest(name, client_keys::KEYS.iter().map(|(key, ..)| *key).chain(of_nodes));
+            if let Some(near) = near.filter(|near| client_keys::KEYS.iter().any(|(key, ..)| key == near)) {
+                return Err(format!("unknown key `{}`; did you mean `{near}`?", suggestions::shortened(name)));
+            }
+        }
+        let checked = |scope| {
+            kafka_configs::find(scope, name).and_then(|key| key.accepts(&value)).map_err(sentence)?;
+            check_value(scope, name, &value.to_string()).map_err(|why| format!("{name}: {why}"))?;
+            Ok::<_, String>(value.clone())
+        };
+        if is_in(ConfigScope::Topic) {
+            self.topics.insert(name.to_owned(), checked(ConfigScope::Topic)?);
+        }
+        if is_in(ConfigScope::Broker) || !is_in(ConfigScope::Topic) {
+            self.nodes.insert(name.to_owned(), checked(ConfigScope::Broker)?);
+        }
+        Ok(())
+    }
+
+    /// Adds the keys of a cluster's files that have an effect and no value yet. Each file comes with its name. Returns lines that
+    /// name all keys by what happened to them. Values that are left out may be passwords, so they are neither printed nor stored.
+    pub fn add_files(&mut self, files: &[(&str, &[u8])]) -> Result<Vec<String>, String> {
+        let mut found = super::broker_configs::read_all(files, check_is_for_nodes)?;
+        let merged = found.merged(&|key| is_simulated(key) && !self.nodes.contains_key(key.name))?;
+        let properties = merged.shown;
+        let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
+        let is_open = |name: &&String| known(name).is_some_and(is_simulated) && !self.nodes.contains_key(*name);
+        let unresolved: Vec<_> = properties
+            .keys()
+            .filter(is_open)
+            .filter(|name| ["${", "{{"].iter().any(|start| properties[*name].contains(start)))
+            .collect();
+        if let Some(first) = unresolved.first() {
+            return Err(format!(
+                "unresolved variables in {}; give each value, as in --set {first}=VALUE",
+                suggestions::list(&unresolved)
+            ));
+        }
+
+        self.has_file = true;
+        let mut by_outcome: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for (name, text) in &properties {
+            self.file_keys.push(name.clone());
+            let is_supported = check_value(ConfigScope::Broker, name, text).is_ok();
+            let is_structural = SET_AUTOMATICALLY.contains(&name.as_str()) || name == "cluster.id";
+            let outcome = match known(name).map(|key| key.state) {
+                _ if self.nodes.contains_key(name) => REPLACED,
+                _ if is_structural || name.starts_with("listener.name.") => "replaced by the simulated cluster",
+                _ if name.starts_with("config.providers") => UNSUPPORTED,
+                None if ["super.users", "allow.everyone.if.no.acl.found"].contains(&name.as_str()) => {
+                    "left out, keys of security"
+                }
+                None if is_for_set(name) => OF_OTHERS,
+                None => UNKNOWN,
+                _ if known(name).is_some_and(KafkaKey::is_for_security) => {
+                    if is_supported {
+                        "left out, no effect here"
+                    } else {
+                        UNSUPPORTED
+                    }
+                }
+
+                Some(KeyState::Works) => {
+                    let (key, value) = (kafka_configs::find(ConfigScope::Broker, name), typed(text));
+                    key.and_then(|key| key.accepts(&value)).map_err(sentence)?;
+                    if is_supported {
+                        self.nodes.insert(name.clone(), value);
+                        APPLIED
+                    } else {
+                        UNSUPPORTED
+                    }
+                }
+                Some(KeyState::Refused) if !is_supported => UNSUPPORTED,
+                Some(_) => "left out, no effect here",
+            };
+            let name = if known(name).is_some() { name } else { broker_node::shown_key(name, text) };
+            self.assumptions.extend(assumption(outcome, &suggestions::shortened(name)));
+            by_outcome.entry(outcome).or_default().push(suggestions::shortened(name));
+        }
+
+        self.nodes.extend(merged.assumed.into_iter().map(|(name, text)| (name, typed(&text))));
+        // The stored scenario shows the value that matters most, and the swarm's settings are never empty.
+        self.nodes.entry("min.insync.replicas".to_owned()).or_insert(ConfigValue::Integer(1));
+        found.assumptions.sort();
+        found.assumptions.dedup();
+        found.notes.extend(found.assumptions.iter().map(|assumption| assumption.text.clone()));
+        self.assumptions.extend(found.assumptions);
+        Ok(found
+            .notes
+            .into_iter()
+            .chain(by_outcome.iter().map(|(outcome, keys)| format!("{outcome}: {}", keys.join(", "))))
+            .collect())
+    }
+
+    /// Lets the verdict of a run name where it differs from the file.
+    pub fn describe(&self, given: &mut Given) {
+        given.described =
+            self.has_file.then(|| self.nodes.iter().map(|(key, value)| (key.clone(), value.to_string())).collect());
+        given.skips_rebalance_delay &= !self.nodes.contains_key(crate::grammar::timers::REBALANCE_DELAY.key);
+        given.assumptions.clone_from(&self.assumptions);
+    }
+
+    pub fn file_keys(&self) -> &[String] {
+        &self.file_keys
+    }
+
+    /// The settings of brokers, if they come from a file and nothing else is changed. The swarm draws around those.
+    pub fn kept_by_swarm(&self) -> Option<&Config> {
+        let mut others = self.topics.keys().chain(self.clients.keys());
+        (self.has_file && self.sizes.is_empty() && others.all(|key| self.nodes.contains_key(key)))
+            .then_some(&self.nodes)
+    }
+
+    /// Whether a key of clients was set.
+    pub fn has_client_keys(&self) -> bool {
+        !self.clients.is_empty()
+    }
+
+    /// Changes the workloads, and returns warnings.
+    pub fn apply_to_clients(&self, scenario: &mut Scenario) -> Result<Vec<String>, String> {
+        if !self.sizes.is_empty() {
+            client_settings::read_again(&scenario.to_toml())?;
+        }
+        client_settings::apply(&self.clients, scenario).or_else(|why| {
+            // Brokers have `request.timeout.ms` too, and take any value.
+            let are_of_nodes = self.clients.keys().all(|key| self.nodes.contains_key(key));
+            if are_of_nodes { Ok(vec![format!("{why}; only the nodes get this value")]) } else { Err(why) }
+        })
+    }
+
+    /// Gives Kafka's single replica and partition to the topics that leave their size to the cluster, unless a step needs more.
+    fn use_default_sizes(&self, scenario: &mut Scenario) {
+        for key in
+            ["default.replication.factor", "num.partitions"].into_iter().filter(|key| !self.nodes.contains_key(*key))
+        {
+            let mut smaller = scenario.clone();
+            smaller.cluster.config.insert(key.to_owned(), ConfigValue::Integer(1));
+            for topic in &mut smaller.topics {
+                topic.take_defaults(&smaller.cluster);
+            }
+            if client_settings::read_again(&smaller.to_toml()).is_ok() {
+                scenario.topics = smaller.topics;
+            }
+        }
+    }
+
+    /// Changes the scenario. Returns lines about its own values that still count, because they can change the answer.
+    pub fn apply(&self, scenario: &mut Scenario) -> Vec<String> {
+        let mut lines: Vec<String> = self.sizes.iter().filter_map(|size| size.apply(scenario)).collect();
+        self.describe(&mut scenario.cluster.given);
+        if self.has_file {
+            scenario.adopt_cluster(&self.nodes);
+            self.use_default_sizes(scenario);
+        } else {
+            scenario.cluster.config.extend(self.nodes.clone());
+        }
+
+        // With a file, the verdict names these differences.
+        let is_given = |name: &str| !self.has_file && self.nodes.contains_key(name);
+        let created = scenario.steps.iter_mut().filter_map(|step| match &mut step.action {
+            crate::Action::CreateTopic(topic) => Some(topic),
+            _ => None,
+        });
+        let unused = scenario.topics.iter_mut().chain(created).flat_map(|topic| topic.take_defaults(&scenario.cluster));
+        lines.extend(unused.filter(|(key, _)| is_given(key)).map(|(_, line)| line));
+        for topic in &mut scenario.topics {
+            topic.config.extend(self.topics.clone());
+            for key in config_keys(ConfigScope::Topic).filter(|key| !self.topics.contains_key(key.name)) {
+                if let Some(value) = topic.config.get(key.name)
+                    && key.broker_keys.split(',').any(is_given)
+                {
+                    let (topic, key) = (&topic.name, key.name);
+                    lines.push(format!("topic {topic} keeps its own {key}={value}; change it with --set {key}=VALUE"));
+                }
+            }
+        }
+        if scenario.topics.is_empty() {
+            let unused = self.topics.keys().filter(|name| !self.nodes.contains_key(*name));
+            lines.extend(unused.map(|name| format!("{name} has no effect: the scenario has no `[[topic]]`")));
+        }
+        lines
+    }
+}
+
+/// What the verdict says about a key of the file that the nodes do not get.
+fn assumption(outcome: &str, name: &str) -> Option<Assumption> {
+    let simulated = KafkaKey::all().iter().filter(|key| is_simulated(key)).map(|key| key.name);
+    let unknown = format!("A broker of Kafka 4 ignores your {name}, and so does this run.");
+    Some(match outcome {
+        APPLIED | REPLACED => return None,
+        OF_OTHERS => Ignored.decisive(format!("{unknown} It is a key of clients or topics.")),
+        UNKNOWN => match simulated.into_iter().find(|key| strsim::damerau_levenshtein(key, name) <= 2) {
+            Some(meant) => Ignored.decisive(format!("{unknown} Did you mean {meant}?")),
+            None => Ignored.minor(unknown),
+        },
+        UNSUPPORTED => Setting.decisive(format!("Your {name} is {outcome}.")),
+        _ => Setting.minor(format!("Your {name} is {outcome}.")),
+    })
+}
+
+/// Whether `--set` takes this key for clients or topics.
+fn is_for_set(name: &str) -> bool {
+    client_keys::KEYS.iter().any(|(key, ..)| *key == name)
+        || config_keys(ConfigScope::Topic).any(|key| key.name == name)
+}
+
+/// Refuses the file of a client or a topic. Its own keys would be dropped, and those that brokers have too would go to the brokers.
+fn check_is_for_nodes(properties: &BTreeMap<String, String>) -> Result<(), String> {
+    const OF_NODES: [&str; 5] = ["node.id", "broker.id", "process.roles", "listeners", "log.dirs"];
+    const OF_CLIENTS: [&str; 6] =
+        ["bootstrap.servers", "client.id", "group.id", "transactional.id", "buffer.memory", "max.block.ms"];
+
+    // In the file of a real node, Kafka ignores such keys as well.
+    if OF_NODES.iter().any(|key| properties.contains_key(*key)) {
+        return Ok(());
+    }
+    let is_foreign = |name: &&str| {
+        (is_for_set(name) || OF_CLIENTS.contains(name)) && KafkaKey::all().iter().all(|key| key.name != *name)
+    };
+    let foreign: Vec<&str> = properties.keys().map(String::as_str).filter(is_foreign).collect();
+    if foreign.is_empty() {
+        return Ok(());
+    }
+
+    let flag = |name: &&str| {
+        format!(" --set {}", scenarios_program::shell::quote(&format!("{name}={}", properties[*name].trim())))
+    };
+    let flags: String = foreign.iter().filter(|name| is_for_set(name)).map(flag).collect();
+    let remedy = if flags.is_empty() { "set clients in `[[workload]]`".to_owned() } else { format!("use{flags}") };
+    Err(format!(
+        "--config takes the settings of brokers, but this file has keys of clients or topics ({}); {remedy}",
+        foreign.join(", ")
+    ))
+}
+
+const APPLIED: &str = "applied";
+const REPLACED: &str = "replaced by --set or --compare";
+const OF_OTHERS: &str = "left out, keys of clients or topics, which --set takes";
+const UNKNOWN: &str = "left out, unknown to Kafka 4";
+const UNSUPPORTED: &str = "left out, not supported in a simulated cluster";
+
+fn sentence((message, help): Complaint) -> String {
+    format!("{message}; {help}")
+}
+
+fn typed(text: &str) -> ConfigValue {
+    let text = text.trim();
+    let boolean = || text.to_ascii_lowercase().parse().map(ConfigValue::Boolean);
+    text.parse().map(ConfigValue::Integer).or_else(|_| boolean()).unwrap_or_else(|_| text.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_scenarios_own_values_are_replaced() {
+        let text = "name = 't'\ncluster.config.num.partitions = 4\n[[topic]]\nname = 'a'\n\
+                    config = { flush.messages = 1, min.insync.replicas = 3 }";
+        let (mut scenario, mut overrides) = (text.parse::<Scenario>().unwrap(), Overrides::default());
+        overrides.set("min.insync.replicas = 1").unwrap();
+        overrides.add_files(&[("", b"min.insync.replicas=2\nlog.flush.interval.messages=9")]).unwrap();
+        overrides.apply(&mut scenario);
+        assert!(!scenario.cluster.config.contains_key("num.partitions"));
+        assert_eq!((scenario.topics[0].partitions, scenario.topics[0].replication_factor), (1, 1));
+        for config in [&scenario.cluster.config, &scenario.topics[0].config] {
+            assert_eq!(config["min.insync.replicas"], ConfigValue::Integer(1));
+        }
+    }
+
+    #[test]
+    fn a_wrong_setting_names_its_cause() {
+        for (assignment, cause) in [
+            ("min.insync.replicas", "KEY=VALUE"),
+            ("min.insync.replica=2", "did you mean"),
+            ("min.insync.replicas=0", "at least 1"),
+            ("node.id=3", "automatically"),
+            ("acks", "KEY=VALUE"),
+            ("buffer.memory=1", "client setting that is not supported"),
+            ("controllers=10", "from 0 to 9"),
+            ("authorizer.class.name=x", "not supported"),
+        ] {
+            let error = Overrides::default().set(assignment).unwrap_err();
+            assert!(error.contains(cause), "{error}");
+        }
+        for (text, cause) in [
+            ("", "none of"),
+            ("a\0", "UTF-16"),
+            ("\u{feff}num.partitions=x", "number"),
+            ("num.partitions=${env:N}", "--set"),
+        ] {
+            let error = Overrides::default().add_files(&[("", text.as_bytes())]).unwrap_err();
+            assert!(error.contains(cause), "{error}");
+        }
+    }
+}

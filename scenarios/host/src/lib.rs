@@ -1,0 +1,4 @@
+//! What simulated processes use of the real host: its files and variables, and container images.
+
+pub mod images;
+pub mod machine;

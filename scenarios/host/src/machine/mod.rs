@@ -1,0 +1,25 @@
+//! What guests see of the real machine. A run records it, and a replay shows it again: from the files of another checkout, or from
+//! a bundle. docs/REPLAY.md is the manual.
+
+pub mod bundle;
+mod cpu;
+mod dependencies;
+mod local;
+pub mod origin;
+mod os_text;
+mod path_mapping;
+mod python_caches;
+mod record;
+mod recorder;
+mod restored;
+pub mod secrets;
+pub mod variables;
+
+pub use cpu::Cpu;
+pub use dependencies::{Dependencies, Dependency};
+pub use os_text::Text;
+pub use path_mapping::Places;
+pub use record::WITHHELD;
+pub use record::{Files, MACHINE, Place, Record, Variable};
+pub use recorder::{Inspectors, Machine};
+pub use restored::{Differences, Restored};

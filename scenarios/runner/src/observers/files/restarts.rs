@@ -1,0 +1,44 @@
+//! Reads what a restart of a running node would read, for the judge.
+
+use super::checkpoints::Checkpoints;
+use super::replica_files::{epoch_starts, named, read_replica};
+use crate::node_names::METADATA_FOLDER;
+use broker_types::{LeaderEpoch, NodeId, Offset};
+use checker::StoredReplica;
+use sim::{HostId, World};
+
+/// The batches and indexes are only read if the log `is_rewritten`, because that costs as much as a recovery.
+pub(crate) fn replica(
+    world: &World,
+    (node, host): (NodeId, HostId),
+    folder: &str,
+    is_rewritten: bool,
+    checkpoints: &mut Checkpoints,
+) -> StoredReplica {
+    let synced = |path: &str| world.synced_from(host, path, 0);
+    let is_needed = |name: &str| is_rewritten || [".log", ".snapshot", ".swap"].iter().any(|end| name.ends_with(end));
+    let disk = world.files_snapshot(host, folder, &is_needed);
+
+    let mut stored = StoredReplica::default();
+    stored.recovery_point = checkpoints.entry(&synced, folder, "recovery-point-offset-checkpoint").unwrap_or_default();
+    let checkpoint = world.synced_from(host, format!("{folder}leader-epoch-checkpoint"), 0);
+    stored.epochs = epoch_starts(&checkpoint).unwrap_or_default();
+    stored.has_unsynced_cut =
+        is_rewritten && world.unsynced_cuts(host, folder).iter().any(|name| name.ends_with(".log"));
+
+    // While the cleaner replaces segments, their names show neither the former log nor the next one.
+    if disk.names_after(folder).all(|name| !name.ends_with(".swap")) {
+        stored.first_segment = Offset(named(&disk, folder, ".log").first().copied().unwrap_or(0));
+        stored.last_snapshot = Offset(named(&disk, folder, ".snapshot").pop().unwrap_or(0));
+        stored.files = is_rewritten.then(|| read_replica(&disk, folder, node, Offset::ZERO));
+    }
+    stored
+}
+
+/// The epoch and the vote in the synced part of `quorum-state`.
+pub(crate) fn vote(world: &World, host: HostId) -> Option<(LeaderEpoch, NodeId)> {
+    let file = world.synced_from(host, format!("{METADATA_FOLDER}quorum-state"), 0);
+    let state: serde_json::Value = serde_json::from_slice(&file).ok()?;
+    let number = |key: &str| i32::try_from(state[key].as_i64()?).ok();
+    Some((LeaderEpoch(number("leaderEpoch")?), NodeId(number("votedId")?)))
+}

@@ -1,0 +1,91 @@
+//! The check of `[expect] at-most`.
+
+use checker::cite;
+use checker::{CheckResult, NO_EVIDENCE, RequirementKind};
+use reports::account::{Account, Entry, Kind};
+use reports::text::{moment, number};
+use reports::{AT_MOST, RunReport};
+use scenarios_file::{Limit, SimDuration};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const GUARANTEE: &str = "The client impact stays within the limits in `[expect] at-most`.";
+
+/// Adds the check, and a requirement for each limit, to a report that has its account.
+pub(crate) fn judge(report: &mut RunReport, limits: &BTreeMap<String, Limit>) {
+    let Some(account) = report.timeline.account.as_ref().filter(|_| !limits.is_empty()) else { return };
+    let has_copies = report.checks.iter().any(|check| check.id == "copies-complete");
+    let mut check = CheckResult::new(AT_MOST);
+    let requirements = &mut report.timeline.requirements;
+
+    for (key, limit) in limits {
+        let Some(kind) = Kind::ALL.iter().copied().find(|kind| kind.key() == *key) else {
+            requirements
+                .add(RequirementKind::Limit.missing(key, &format!("`{key}` is not a measure of client impact")));
+            continue;
+        };
+
+        // An application gets an error for these sends, too.
+        let is_implied =
+            |other: &Kind| (kind, *limit) == (Kind::FailedSends, Limit::Count(0)) && !limits.contains_key(&other.key());
+        let mut kinds = [kind].into_iter().chain([Kind::UnknownSends, Kind::NeverSent].into_iter().filter(is_implied));
+        let doubt = account.doubt(kind).or((kind == Kind::OutOfOrder && !has_copies).then_some("it needs --copies"));
+
+        if let Some(evidence) = kinds.find_map(|kind| excess(account, kind, key, *limit)) {
+            requirements.add(RequirementKind::Limit.violated(key, &format!("{AT_MOST}: {}", evidence[0])));
+            let proof = cite::proof(|| [evidence, vec![cite::grouped_as(key)]].concat());
+            check.opportunity(1);
+            check.violate_and_keep(GUARANTEE, proof, None);
+        } else if let Some(why) = doubt {
+            check.not_judge(NO_EVIDENCE, 1);
+            let reason = format!("the scenario limits {key}, which was not measured: {why}");
+            requirements.add(RequirementKind::Limit.missing(key, &reason));
+        } else {
+            requirements.add(RequirementKind::Limit.held(key, 1));
+            check.opportunity(1);
+        }
+    }
+
+    report.checks.insert(report.checks.partition_point(|other| other.id < check.id), (&check).into());
+    report.violations.extend(check.violations);
+    report.conclude();
+}
+
+/// The evidence, if the run has exceeded a limit. Times are compared before they are rounded.
+fn excess(account: &Account, kind: Kind, key: &str, limit: Limit) -> Option<Vec<String>> {
+    let mut entries = account.entries.iter().chain(&account.ordinary).filter(|entry| entry.kind == kind);
+    let (worst, allowed, found): (&Entry, _, _) = match limit {
+        Limit::Time(most) => {
+            let worst = entries.max_by_key(|entry| entry.longest()).filter(|entry| entry.longest() > most.0)?;
+            let found = Duration::from_millis(worst.longest().as_nanos().div_ceil(1_000_000) as u64);
+            (
+                worst,
+                most.to_string(),
+                if found.as_secs() == 0 { SimDuration(found).to_string() } else { moment(found).replace('s', " s") },
+            )
+        }
+        Limit::Count(most) if account.total(kind) > most => {
+            (entries.next()?, number(most), number(account.total(kind)))
+        }
+        _ => return None,
+    };
+    let unit = if kind.key() == key { String::new() } else { format!(" {}", kind.key()) };
+    Some(vec![format!("the scenario limits {key} to {allowed}, but the run had {found}{unit}"), worst.sentence.clone()])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_can_limit_each_entry_in_its_unit() {
+        for kind in Kind::ALL {
+            let parses = |value| {
+                format!("name = 'a'\nexpect.at-most.{} = {value}", kind.key())
+                    .parse::<scenarios_file::Scenario>()
+                    .is_ok()
+            };
+            assert_eq!(["0", "'2s'", "2"].map(parses), [true, kind.is_time(), !kind.is_time()], "{kind:?}");
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! The last phase: the judge's verdict on the evidence, as a report.
+
+mod assumptions;
+mod limits;
+pub(crate) mod node_failures;
+mod report;
+
+use super::clients::Clients;
+use super::evidence::{Evidence, Notes};
+use super::options::Options;
+use super::waiting::work_budget::Cut;
+use crate::history::moment;
+use checker::{Context, Verdict};
+use report::judge;
+use reports::{RunReport, Timeline};
+use scenarios_file::{ExpectedVerdict, Scenario};
+use sim::trace::Checkpoint;
+use sim::{NodePanic, RunEnd, RunOutcome, TraceRecord};
+use std::collections::BTreeMap;
+
+/// The checkpoints of a trace, and its end.
+pub(super) fn checkpoints(trace: &TraceRecord) -> Vec<Checkpoint> {
+    let end = Checkpoint { events: trace.events, at: trace.last, hash: trace.fingerprint };
+    trace.checkpoints.iter().copied().chain([end]).collect()
+}
+
+/// Judges a run and writes the files that its options name.
+pub(super) fn report(
+    scenario: &Scenario,
+    seed: u64,
+    options: &Options,
+    clients: &dyn Clients,
+    mut run: RunOutcome<Evidence>,
+    notes: &Notes,
+) -> RunReport {
+    if let Some(file) = &options.events
+        && let Err(error) = std::fs::write(file, events_text(&run.trace))
+    {
+        eprintln!("trial: {}: {error}", file.display());
+    }
+    let mut report = empty(scenario, seed, options);
+    (report.fingerprint, report.events) = (run.trace.fingerprint, run.trace.events);
+    report.simulated_ms = run.simulated.as_millis();
+    let cut_off = |notes: &Notes, why: &str| {
+        notes.cut_off(scenario, moment(run.simulated), checker::EndState::default(), why.to_owned())
+    };
+    let evidence = match run.end {
+        RunEnd::Finished(evidence) => evidence,
+        RunEnd::DriverPanicked { message, location } => {
+            let (name, host, incarnation) = ("the runner".to_owned(), sim::HostId(u32::MAX), sim::Incarnation(1));
+            run.panics.push(NodePanic { host, name, incarnation, at: run.simulated, message, location });
+            // The panic may have left the notes half changed.
+            cut_off(&Notes::new(Context::default(), notes.shared.software().clone()), "the runner panicked")
+        }
+        RunEnd::TimeLimit => cut_off(notes, "the run exceeded its limit of simulated time"),
+        RunEnd::PollLimit if scenario.run.max_work.is_some() => {
+            Evidence { cut: Some(Cut::FinalChecks), stuck: None, ..cut_off(notes, &Cut::FinalChecks.reason()) }
+        }
+        RunEnd::PollLimit => cut_off(notes, "tasks ran without end while simulated time stood still"),
+        RunEnd::Stuck => cut_off(notes, "all tasks waited for each other"),
+    };
+    judge(&mut report, scenario, options, clients, evidence, &run.panics);
+    report.timeline.last_waits.clone_from(&notes.waits);
+    report
+}
+
+/// The events that a trace still has, one per line: number, time, host, kind and payload in hex.
+fn events_text(trace: &TraceRecord) -> String {
+    use std::fmt::Write;
+    let mut text = String::new();
+    for event in trace.iter() {
+        let _ = write!(text, "{} {} {} {} ", event.seq, event.at.0, event.host.0, event.kind);
+        for byte in &event.payload {
+            let _ = write!(text, "{byte:02x}");
+        }
+        text.push('\n');
+    }
+    text
+}
+
+fn empty(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
+    RunReport {
+        scenario: scenario.name.clone(),
+        question: scenario.question.clone(),
+        answer: scenario.answer.clone(),
+        seed,
+        verdict: Verdict::Inconclusive,
+        expected: match scenario.expect.verdict {
+            ExpectedVerdict::Pass => Verdict::Pass,
+            ExpectedVerdict::Violation => Verdict::Violation,
+            ExpectedVerdict::Inconclusive => Verdict::Inconclusive,
+        },
+        reasons: Vec::new(),
+        fingerprint: 0,
+        commit: scenarios_program::version::commit().map(str::to_owned),
+        events: 0,
+        simulated_ms: 0,
+        marks: BTreeMap::new(),
+        signals: Default::default(),
+        timeline: Timeline::default(),
+        checks: Vec::new(),
+        violations: Vec::new(),
+        bug: options.bug.map(|bug| bug.id().to_owned()),
+        known: String::new(),
+        reproduce: String::new(),
+    }
+}

@@ -1,0 +1,173 @@
+//! What a run will need, estimated from its workloads before it starts: memory, and the cleanup of old records.
+
+use crate::phases::checker_context;
+use crate::phases::time_limits::millis;
+use broker_types::lean::LeanMap;
+use broker_types::observation::CoordinatorKind;
+use scenarios_file::{Bytes, Rate, Scenario, Workload};
+
+/// The default of `--max-memory`.
+pub const MAX_MEMORY: Bytes = Bytes(4 << 30);
+
+// Bytes of memory. Disks and the history stay in memory until the verdict.
+const PER_RUN: u128 = 64 << 20;
+const PER_REPLICA: u128 = 32 << 10;
+const PER_RECORD: u128 = 2 << 10;
+const PER_READ: u128 = 1 << 10;
+const PER_OPERATION: u128 = 12 << 10;
+
+/// The size that is assumed for records of transactions.
+const SMALL_RECORD: u128 = 16;
+
+/// The traffic of one topic in a whole run.
+#[derive(Clone, Copy, Default)]
+struct Load {
+    records: u128,
+    bytes: u128,
+    /// Clients and groups that each read every record.
+    readers: u128,
+}
+
+#[derive(Default)]
+struct Traffic<'a> {
+    topics: LeanMap<&'a str, Load>,
+    /// Transactions and administrative requests.
+    operations: u128,
+}
+
+impl<'a> Traffic<'a> {
+    fn of(scenario: &'a Scenario) -> Self {
+        let duration = scenario.run.duration.0;
+        let count = |rate: Rate| duration.as_nanos() / rate.interval().as_nanos();
+        // These clients wait for each result, so they do not reach every rate.
+        let in_turn = |rate, clients: u32| count(rate).min(duration.as_millis() * u128::from(clients));
+        let mut traffic = Traffic::default();
+        for workload in &scenario.workloads {
+            match workload {
+                Workload::Produce(one) => {
+                    let size = one.value_bytes.min.0.midpoint(one.value_bytes.max.0);
+                    traffic.write(&one.topic, count(one.rate), size.into());
+                }
+                Workload::Consume(one) => {
+                    for topic in one.topics() {
+                        traffic.load(topic).readers += u128::from(one.clients.unwrap_or(1));
+                    }
+                }
+                Workload::Query(one) | Workload::AdminRequests(one) | Workload::Access(one) => {
+                    traffic.operations += in_turn(one.rate, one.clients);
+                }
+                Workload::ShareConsume(share) => traffic.load(&share.topic).readers += 1,
+                Workload::Transform(one) => traffic.load(&one.from).readers += 1,
+                Workload::AdminChurn(one) => traffic.operations += in_turn(one.rate, one.clients),
+                Workload::Transfer(one) => {
+                    let transactions = in_turn(one.rate, one.clients);
+                    traffic.operations += transactions;
+                    traffic.write(&one.topic, 2 * transactions, SMALL_RECORD);
+                }
+                Workload::ListAppend(one) => {
+                    let transactions = in_turn(one.rate, one.clients);
+                    traffic.operations += transactions;
+                    let records = transactions * u128::from(one.ops_per_transaction);
+                    for topic in &one.topics {
+                        traffic.write(topic, records / one.topics.len() as u128, SMALL_RECORD);
+                    }
+                }
+            }
+        }
+        for workload in &scenario.workloads {
+            if let Workload::Transform(one) = workload {
+                // A chain of these can double the number with each link.
+                let records = traffic.load(&one.from).records.min(u64::MAX.into());
+                traffic.operations += records / u128::from(one.batch.max(1));
+                traffic.write(&one.to, records, SMALL_RECORD);
+            }
+        }
+        traffic
+    }
+
+    fn load(&mut self, topic: &'a str) -> &mut Load {
+        self.topics.entry(topic).or_default()
+    }
+
+    fn write(&mut self, topic: &'a str, records: u128, size: u128) {
+        let load = self.load(topic);
+        load.records += records;
+        load.bytes += records * size;
+    }
+}
+
+/// The number of records and other operations that the workloads send.
+pub fn requests_of(scenario: &Scenario) -> u128 {
+    let traffic = Traffic::of(scenario);
+    traffic.operations + traffic.topics.values().map(|load| load.records).sum::<u128>()
+}
+
+/// Whether the end of a run waits only briefly for sessions and for the cleanup.
+pub fn has_short_end(scenario: &Scenario) -> bool {
+    let waits = [checker_context::time_for_cleanup(scenario), crate::phases::time_limits::longest_session(scenario)];
+    waits.into_iter().flatten().all(|time| time.as_secs() <= 20)
+}
+
+/// The reasons not to start a run, each with its fix.
+pub fn unmet_needs(scenario: &Scenario, max_memory: Bytes) -> Vec<String> {
+    let mut traffic = Traffic::of(scenario);
+    let mut unmet = Vec::new();
+    let (mut memory, mut records, mut bytes, mut replicas) = (PER_RUN + traffic.operations * PER_OPERATION, 0, 0, 0);
+    for topic in scenario.all_topics() {
+        let (load, copies) = (*traffic.load(&topic.name), u128::from(topic.replication_factor));
+        // Each replica's disk with its page cache, and the final read.
+        memory += load.bytes * (4 * copies + 3) / 3 + load.records * (PER_RECORD + load.readers * PER_READ);
+        records += load.records;
+        bytes += load.bytes;
+        replicas += u128::from(topic.partitions) * copies;
+    }
+    for kind in checker_context::coordinators(scenario) {
+        let key = match kind {
+            CoordinatorKind::Group => "offsets.topic.num.partitions",
+            CoordinatorKind::Share => "share.coordinator.state.topic.num.partitions",
+            CoordinatorKind::Transaction => "transaction.state.log.num.partitions",
+        };
+        let copies = checker_context::coordinators_topic(scenario, kind).replication_factor;
+        replicas += u128::from(millis(scenario, key, 3)) * u128::from(copies);
+    }
+    memory += replicas * PER_REPLICA;
+    if memory > max_memory.0.into() {
+        let (memory, bytes) = (rounded_up(memory), rounded_up(bytes));
+        unmet.push(format!(
+            "the run needs about {memory} of memory for {records} records ({bytes}) and {replicas} replicas, but the \
+             limit is {max_memory}; lower `rate`, `value-bytes`, `partitions` or `duration`, or use --max-memory {memory}"
+        ));
+    }
+    unmet
+}
+
+fn rounded_up(bytes: u128) -> String {
+    if bytes > 1 << 30 { format!("{}GiB", bytes.div_ceil(1 << 30)) } else { format!("{}MiB", bytes.div_ceil(1 << 20)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn unmet(config: &str, produce: &str, limit: Bytes) -> String {
+        let topic = format!("name = 't'\n[[topic]]\nname = 'a'\nconfig = {{ {config} }}");
+        let text = format!("{topic}\n[[workload]]\nproduce = {{ topic = 'a', {produce} }}");
+        unmet_needs(&text.parse().unwrap(), limit).concat()
+    }
+
+    #[test]
+    fn the_suggested_limit_is_enough() {
+        let large = "rate = '1000/s', value-bytes = '900KB'";
+        assert!(unmet("", large, MAX_MEMORY).ends_with("--max-memory 252GiB"));
+        assert_eq!(unmet("", large, Bytes(252 << 30)), "");
+        assert!(unmet("", "rate = '1000000/s', value-bytes = 16", MAX_MEMORY).contains("60000000 records"));
+    }
+
+    #[test]
+    fn the_catalog_is_within_the_limits() {
+        for entry in scenarios_file::list_catalog() {
+            let scenario = scenarios_file::find(&entry.name).unwrap().scenario;
+            assert_eq!(unmet_needs(&scenario, MAX_MEMORY).concat(), "", "{}", entry.name);
+        }
+    }
+}

@@ -1,0 +1,325 @@
+//! Consumers that share the partitions of a topic as members of a group.
+
+use super::consume;
+use super::consume::{Seeks, asked_at, keep_busy, report_resets};
+use super::subscription::Subscriber;
+use crate::cluster::group_members::{Members, next_membership};
+use crate::history::polls_of;
+use crate::workloads::Scene;
+use broker_client::{
+    Assignor, ClientConfig, ConsumedRecord, ConsumerEvent, GroupConfig, GroupConsumer, GroupEvent, OwnedPartition,
+};
+use broker_env::{SharedEnv, Task};
+use broker_types::{ErrorCode, GroupId, MonoTime, TopicPartition};
+use checker::{ClientFailure, ClientRole, SessionId, SimTime};
+use rand_chacha::ChaCha8Rng;
+use rand_core::Rng;
+use scenarios_file::{CommitMode, Consume, DurationRange, GroupAssignor, GroupMembership, GroupProtocol};
+use std::time::Duration;
+
+const POLL: Duration = Duration::from_millis(500);
+/// The pause before a consumer that has failed is replaced.
+pub(crate) const RESTART: Duration = Duration::from_secs(1);
+/// After so many commits, a member reads the committed offsets. This shows whether the group still has them.
+const COMMITS_PER_LOOKUP: u32 = 8;
+/// `metadata.max.age.ms`. With Kafka's 5 minutes, a run would end before a group notices new partitions.
+pub(crate) const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
+
+/// Runs the consumer with this number in [`Members`](crate::workloads::members::Members).
+pub(crate) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupMembership, number: usize) -> Task {
+    Box::pin(async move {
+        let members = &scene.shared.members;
+        let mut orders = members.orders(number);
+        let name = Members::name(number);
+        let config = ClientConfig {
+            metadata_max_age: METADATA_MAX_AGE,
+            ..scene.config_with_timeout(&name, workload.fetching.request_timeout)
+        };
+        let client = scene.client_of(env.clone(), config);
+        let mut rng = env.entropy(&format!("workload/{name}"));
+        while let Some(order) = next_membership(&mut orders).await {
+            let session = scene.recorder.session();
+            if let Some(former) = members.set_session(number, session) {
+                scene.recorder.abandon(former, scene.now());
+            }
+            let process = group.threads.map(|threads| format!("process-{}", number / threads as usize).into());
+            let changelog_replicas = scene.shared.settings(|settings| {
+                let cluster = &settings.scenario.cluster;
+                cluster.config.get("group.streams.num.standby.replicas").and(cluster.offsets_replicas().try_into().ok())
+            });
+            let mut consumer = GroupConsumer::new(
+                &client,
+                GroupConfig { changelog_replicas, process, ..config_of(&workload, &group, &name) },
+            );
+            let subscriber = Subscriber::new(&client, &mut consumer, &workload, &group);
+            let mut member = Member::new(&env, &scene, session, consumer, &name, &group);
+            member.starts_at_end = workload.fetching.auto_offset_reset == scenarios_file::AutoOffsetReset::Latest;
+            member.poll_pause = workload.fetching.poll_pause.unwrap_or_default().0;
+            member.work(subscriber, &group, &mut rng, || *orders.borrow() == order).await;
+        }
+        members.finished(number);
+        std::future::pending::<()>().await;
+    })
+}
+
+pub(crate) fn config_of(workload: &Consume, group: &GroupMembership, name: &str) -> GroupConfig {
+    GroupConfig {
+        instance: group.static_members.then(|| name.into()),
+        protocol: match group.protocol {
+            GroupProtocol::Classic | GroupProtocol::Cooperative => broker_client::GroupProtocol::Classic,
+            GroupProtocol::Consumer | GroupProtocol::Share => broker_client::GroupProtocol::Consumer,
+            GroupProtocol::Streams => broker_client::GroupProtocol::Streams,
+        },
+        assignors: match group.protocol {
+            GroupProtocol::Cooperative => vec![Assignor::CooperativeSticky],
+            _ if group.assignor == Some(GroupAssignor::Uniform) => vec![Assignor::CooperativeSticky, Assignor::Range],
+            _ => vec![Assignor::Range, Assignor::CooperativeSticky],
+        },
+        session_timeout: group.session_timeout.0,
+        // Kafka recommends at most a third of the session timeout.
+        heartbeat_interval: group
+            .heartbeat_interval
+            .map_or((group.session_timeout.0 / 3).min(Duration::from_secs(3)), |interval| interval.0),
+        max_poll_interval: group.max_poll_interval.0,
+        auto_commit: group.commit == CommitMode::Auto,
+        remote_assignor: group.assignor.map(|assignor| assignor.name().into()),
+        consumer: consume::config_of(workload),
+        ..GroupConfig::new(&group.group)
+    }
+}
+
+/// A member from its first JoinGroup until it leaves.
+pub(crate) struct Member<'a> {
+    env: &'a SharedEnv,
+    scene: &'a Scene,
+    session: SessionId,
+    pub(crate) consumer: GroupConsumer,
+    /// Partitions without a fetch since they were assigned, with the time of that. Their first positions come from the group.
+    unread: Vec<(TopicPartition, MonoTime)>,
+    /// The next poll gives these partitions up.
+    revoking: Vec<OwnedPartition>,
+    seeks: Seeks,
+    commits: u32,
+    name: &'a str,
+    created: SimTime,
+    max_poll_interval: Duration,
+    polled_at: (MonoTime, SimTime),
+    /// It has exceeded `max_poll_interval` at least once.
+    was_slow: bool,
+    starts_at_end: bool,
+    poll_pause: Duration,
+    /// It got a fatal error, and has to be replaced.
+    pub(crate) has_failed: bool,
+}
+
+impl<'a> Member<'a> {
+    pub(crate) fn new(
+        env: &'a SharedEnv,
+        scene: &'a Scene,
+        session: SessionId,
+        consumer: GroupConsumer,
+        name: &'a str,
+        group: &GroupMembership,
+    ) -> Self {
+        Member {
+            env,
+            scene,
+            session,
+            consumer,
+            unread: Vec::new(),
+            revoking: Vec::new(),
+            seeks: Seeks::default(),
+            commits: 0,
+            name,
+            created: scene.now(),
+            max_poll_interval: group.max_poll_interval.0,
+            polled_at: (env.mono(), scene.now()),
+            was_slow: false,
+            starts_at_end: false,
+            poll_pause: Duration::ZERO,
+            has_failed: false,
+        }
+    }
+
+    /// Polls, processes and commits until the consumer fails or `goes_on` returns false. Then leaves the group.
+    async fn work(
+        mut self,
+        mut subscriber: Subscriber,
+        group: &GroupMembership,
+        rng: &mut ChaCha8Rng,
+        goes_on: impl Fn() -> bool,
+    ) {
+        let id = GroupId::from(group.group.as_str());
+        let mut committed = Vec::new();
+        while goes_on() && !self.has_failed {
+            subscriber.update(&mut self.consumer);
+            let records = self.poll(&id).await.len();
+            if !self.revoking.is_empty() && !group.revoke_delay.max.0.is_zero() {
+                keep_busy(self.env, self.scene, draw(rng, group.revoke_delay)).await;
+            }
+            let time: Duration = (0..records).map(|_| draw(rng, group.processing)).sum();
+            let time = time + self.poll_pause * u32::from(records > 0);
+            if !time.is_zero() {
+                self.scene.shared.facts(|facts| facts.clients.add_work(self.name, records as u64, time));
+                keep_busy(self.env, self.scene, time).await;
+            }
+            // Markers move a position without records, and a failed commit has to be repeated.
+            if group.commit == CommitMode::AfterProcessing {
+                let positions =
+                    self.consumer.assignment().into_iter().filter_map(|one| Some((self.consumer.position(&one)?, one)));
+                let positions: Vec<_> = positions.collect();
+                if records > 0 || (!positions.is_empty() && positions != committed) {
+                    committed = if self.commit(&id).await { positions } else { Vec::new() };
+                }
+            }
+        }
+        self.leave(&id).await;
+    }
+
+    pub(crate) async fn leave(self, group: &GroupId) {
+        let Member { env, scene, session, consumer, has_failed, .. } = self;
+        let owned = consumer.assignment().into_iter().map(|partition| OwnedPartition { partition, topic_id: None });
+        let now = scene.now();
+        scene.recorder.revoked(session, now, now, group, &owned.collect::<Vec<_>>());
+        for event in consumer.close().await {
+            record(env, scene, session, &event);
+        }
+        if has_failed {
+            env.sleep(RESTART).await;
+        }
+    }
+
+    pub(crate) async fn poll(&mut self, group: &GroupId) -> Vec<ConsumedRecord> {
+        let now = self.scene.now();
+        self.scene.recorder.revoked(self.session, now, now, group, &std::mem::take(&mut self.revoking));
+        if self.env.mono().since(self.polled_at.0) >= self.max_poll_interval {
+            self.was_slow = true;
+            self.scene.shared.judge(|judge| judge.context_mut().slow_polls.push((self.session, self.polled_at.1)));
+        }
+        let polled = self.consumer.poll(POLL).await;
+        self.polled_at = (self.env.mono(), self.scene.now());
+        for event in &polled.events {
+            record(self.env, self.scene, self.session, event);
+            match event {
+                GroupEvent::Assigned(rebalance) => {
+                    self.unread
+                        .extend(rebalance.partitions.iter().map(|owned| (owned.partition.clone(), rebalance.at)));
+                }
+                GroupEvent::Revoking(rebalance) => self.revoking.clone_from(&rebalance.partitions),
+                GroupEvent::Failed(error) if is_fatal(error.code) => self.fail(group, error.code),
+                _ => {}
+            }
+        }
+        let fetched = &polled.fetched;
+        report_resets(self.scene, &fetched.events);
+        for event in fetched.events.iter().filter(|_| self.starts_at_end) {
+            match event {
+                ConsumerEvent::Positioned { partition, from, to } => {
+                    let skipped = (group.to_string(), partition.to_string(), from.unwrap_or_default()..*to);
+                    self.scene.shared.judge(|judge| judge.context_mut().skipped.push(skipped));
+                }
+                ConsumerEvent::TopicReplaced { partition, position } => {
+                    let kept = (group.to_string(), *partition, *position);
+                    self.scene.shared.judge(|judge| judge.context_mut().kept_positions.push(kept));
+                }
+                ConsumerEvent::Truncated { .. } | ConsumerEvent::Failed(_) => {}
+            }
+        }
+        let mut sought = self.seeks.of(fetched);
+        sought.extend(self.unread.iter().map(|(partition, _)| partition.clone()));
+        let (returned, asked) = (self.scene.now(), asked_at(self.env, self.scene));
+        for (invoked, poll) in polls_of(fetched, false, &sought, asked) {
+            self.scene.recorder.polled(self.session, invoked, returned, poll);
+        }
+        // The response to an older fetch can still arrive.
+        self.unread.retain(|(partition, since)| {
+            fetched.facts.iter().all(|facts| facts.partition != *partition || facts.asked_at < *since)
+        });
+        polled.fetched.records
+    }
+
+    fn fail(&mut self, group: &GroupId, code: ErrorCode) {
+        self.has_failed = true;
+        self.scene.shared.client_failed(ClientFailure {
+            client: self.name.to_owned(),
+            role: ClientRole::Member(group.clone()),
+            code,
+            since: self.created,
+            at: self.scene.now(),
+            was_disturbed: self.was_slow,
+        });
+    }
+
+    /// Goes back to the committed offsets, but not before its `own` last commit, which a deposed coordinator lacks.
+    /// Returns whether the offsets were found.
+    pub(crate) async fn rewind(&mut self, own: &[broker_client::CommittedPartition]) -> bool {
+        let partitions = self.consumer.assignment();
+        let asked = self.scene.now();
+        let Ok(found) = self.consumer.committed(&partitions).await else { return false };
+        self.scene.recorder.found_offsets(self.session, asked, self.scene.now(), &found);
+        for (owned, committed) in &found.offsets {
+            let own = own.iter().find(|own| own.partition == owned.partition && own.topic_id == owned.topic_id);
+            match committed.iter().chain(own.map(|own| &own.committed)).map(|committed| committed.offset).max() {
+                Some(offset) => self.consumer.seek(&owned.partition, offset),
+                None => self.consumer.seek_to_beginning(&owned.partition),
+            };
+            self.unread.push((owned.partition.clone(), self.env.mono()));
+        }
+        true
+    }
+
+    /// Commits everything that was processed, and returns whether that succeeded.
+    pub(crate) async fn commit(&mut self, group: &GroupId) -> bool {
+        let now = || self.scene.now();
+        let commit = self.consumer.commit();
+        let op = self.scene.recorder.commit(self.session, now(), group, commit.offsets());
+        let result = commit.await;
+        self.scene.recorder.committed(op, now(), &result);
+        self.commits += 1;
+        if self.commits.is_multiple_of(COMMITS_PER_LOOKUP) {
+            let asked = now();
+            if let Ok(found) = self.consumer.committed(&self.consumer.assignment()).await {
+                self.scene.recorder.found_offsets(self.session, asked, now(), &found);
+            }
+        }
+        result.is_ok()
+    }
+}
+
+/// Whether a consumer has to be replaced. After other errors, it repeats its lookup of offsets or joins again by itself.
+fn is_fatal(code: ErrorCode) -> bool {
+    !code.is_retriable() && !matches!(code, ErrorCode::UnknownMemberId | ErrorCode::StaleMemberEpoch)
+}
+
+/// Adds an event of a group to the history.
+fn record(env: &SharedEnv, scene: &Scene, session: SessionId, event: &GroupEvent) {
+    let (recorder, now, asked) = (&scene.recorder, scene.now(), asked_at(env, scene));
+    match event {
+        GroupEvent::Assigned(rebalance) => recorder.assigned(session, now, rebalance),
+        GroupEvent::Committed(result) => {
+            let facts = match result {
+                Ok(facts) => facts,
+                Err(error) => &error.facts,
+            };
+            // Otherwise, the member has sent no request.
+            if let Some(asked_at) = facts.asked_at {
+                let op = recorder.commit(session, asked(asked_at), &facts.group, &facts.offsets);
+                recorder.committed(op, now, result);
+            }
+        }
+        GroupEvent::FoundOffsets(found) => recorder.found_offsets(session, asked(found.asked_at), now, found),
+        GroupEvent::Failed(error) => tracing::warn!(%error, "a member of a group failed"),
+        GroupEvent::Lost(lost) => {
+            let ago = u64::try_from(env.mono().since(lost.at).as_nanos()).unwrap_or(u64::MAX);
+            let at = SimTime(now.0.saturating_sub(ago));
+            recorder.revoked(session, at, now, &lost.group, &lost.partitions);
+        }
+        // The next poll gives the partitions up.
+        GroupEvent::Revoking(_) => {}
+    }
+}
+
+pub(crate) fn draw(rng: &mut ChaCha8Rng, range: DurationRange) -> Duration {
+    let (min, max) = (range.min.nanos(), range.max.nanos());
+    Duration::from_nanos(min + rng.next_u64() % (max - min + 1))
+}
