@@ -24,13 +24,13 @@ pub const NOT_ON_THE_WIRE: [&str; 7] = [
 
 /// Runs every check that needs only a history. Each returns a result, even without opportunities.
 #[must_use]
-pub fn judge(history: &History, ctx: &Context) -> Vec<CheckResult> {
-    judge_and_count(history, ctx).0
+pub fn check_history(history: &History, ctx: &Context) -> Vec<CheckResult> {
+    check_history_and_count(history, ctx).0
 }
 
 /// The same, and what happened to the records.
 #[must_use]
-pub fn judge_and_count(history: &History, ctx: &Context) -> (Vec<CheckResult>, Vec<Harmed>) {
+pub fn check_history_and_count(history: &History, ctx: &Context) -> (Vec<CheckResult>, Vec<Harmed>) {
     let (index, mut harms) = (Index::new(history, ctx), Harms::default());
     let mut results = lost_write::check(&index, ctx, &mut harms);
     results.extend(ordering::offsets::check(&index, ctx, &mut harms));
@@ -65,7 +65,7 @@ pub fn judge_and_count(history: &History, ctx: &Context) -> (Vec<CheckResult>, V
 
 /// Runs only the checks of partitions as linearizable logs.
 #[must_use]
-pub fn judge_log(history: &History, ctx: &Context) -> Vec<CheckResult> {
+pub fn check_plain_log(history: &History, ctx: &Context) -> Vec<CheckResult> {
     log(&Index::new(history, ctx), ctx)
 }
 

@@ -1,9 +1,9 @@
 //! Checks whether a cluster kept Kafka's guarantees. The checker shares only `broker-types` with the broker.
 //!
 //! - [`WhiteBox`] checks every [`Observation`](broker_types::Observation) while a run goes on.
-//! - [`judge`] checks the history of client operations at the end.
+//! - [`check_history`] checks the history of client operations at the end.
 //! - [`converged`] checks the state of the cluster after all faults.
-//! - [`judge_text`] checks a recorded history, also from other clusters.
+//! - [`check_recorded_history`] checks a recorded history, also from other clusters.
 //!
 //! Each returns one [`CheckResult`] per check of [`CHECKS`]. [`verdict`] combines them.
 //!
@@ -100,7 +100,7 @@ mod examples;
 mod findings;
 mod formats;
 mod guarantees;
-pub mod history_checks;
+mod history_checks;
 mod index;
 mod invariants;
 mod log_history;
@@ -145,9 +145,9 @@ pub use evidence::shares::{ShareCall, ShareDuty, SharedPart};
 pub use evidence::summary::Lineage;
 pub use examples::{Example, example};
 pub use formats::jsonl::{read_history, read_recording, write_history, write_recording, write_recording_to};
-pub use formats::recorded::{Judged, Model, Options, judge_text};
+pub use formats::recorded::{CheckedHistory, Model, Options, check_recorded_history};
 pub use guarantees::convergence::converged;
-pub use history_checks::{NOT_ON_THE_WIRE, judge, judge_and_count, judge_log};
+pub use history_checks::{NOT_ON_THE_WIRE, check_history, check_history_and_count, check_plain_log};
 #[doc(hidden)]
 pub use index::Index;
 pub use measures::gaps::{Gap, GroupGaps, PartitionGaps, group_gaps};

@@ -2,7 +2,7 @@
 
 use crate::json::{allowed, check, finding};
 use crate::{CheckLine, groups};
-use checker::{CheckResult, Judged, Requirements};
+use checker::{CheckResult, CheckedHistory, Requirements};
 use serde_json::{Value, json};
 
 /// One history and its judgement.
@@ -11,7 +11,7 @@ pub struct Checked {
     /// Its name on the command line.
     pub history: String,
     /// The judgement, or the error in the history with its line.
-    pub judged: Result<Judged, String>,
+    pub judged: Result<CheckedHistory, String>,
 }
 
 impl Checked {
@@ -22,7 +22,7 @@ impl Checked {
     }
 }
 
-fn requirements(judged: &Judged) -> Requirements {
+fn requirements(judged: &CheckedHistory) -> Requirements {
     let mut all = judged.requirements.clone();
     all.add_stored_verdict(judged.verdict, &judged.reasons);
     all
@@ -54,7 +54,7 @@ fn one(checked: &Checked) -> Value {
     })
 }
 
-pub(crate) fn lines(judged: &Judged) -> Vec<CheckLine> {
+pub(crate) fn lines(judged: &CheckedHistory) -> Vec<CheckLine> {
     let line =
         |result: &CheckResult| CheckLine { turned_off: judged.turned_off.get(&result.id).cloned(), ..result.into() };
     judged.checks.iter().map(line).collect()

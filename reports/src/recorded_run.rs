@@ -1,7 +1,7 @@
 //! Reads from the JSON of a run what its history cannot show: the checks of nodes and of the end state, and missing progress.
 
 use broker_types::lean::LeanSort;
-use checker::{AllowedFinding, CheckOutcome, CheckResult, Judged, Status, Subject, Verdict, Violation};
+use checker::{AllowedFinding, CheckOutcome, CheckResult, CheckedHistory, Status, Subject, Verdict, Violation};
 use checker::{Requirement, RequirementKind, Requirements};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -79,7 +79,7 @@ fn findings(all: &[Finding], check: &str) -> Vec<Violation> {
 ///
 /// # Errors
 /// `json` is not what [`crate::run_json`] writes.
-pub fn add_recorded_run(judged: &mut Judged, json: &str) -> Result<(), String> {
+pub fn add_recorded_run(judged: &mut CheckedHistory, json: &str) -> Result<(), String> {
     let run: Run = serde_json::from_str(json).map_err(|error| error.to_string())?;
     // The folder of an older build keeps the verdict that it always had: that of its history.
     if run.allowed.is_none() {

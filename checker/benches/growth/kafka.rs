@@ -7,7 +7,7 @@ use broker_types::{
 };
 use checker::{
     Acks, Context, EndState, History, Isolation, Op, OpId, OpKind, Outcome, Poll, Read, Send, SessionId, SimTime,
-    ValueId, WhiteBox, history_checks, judge_log,
+    ValueId, WhiteBox, check_history, check_plain_log,
 };
 
 const PARTITIONS: u64 = 8;
@@ -103,13 +103,13 @@ pub(crate) fn judge_all(history: &History) {
         ctx.final_reads_reached_end = (0..PARTITIONS).map(partition).collect();
         ctx.excuses = Some([].into());
     }
-    let results = judge(history, &ctx);
+    let results = check_history(history, &ctx);
     assert!(results.iter().all(|result| result.violations.is_empty()));
 }
 
 /// Runs only the checks that each partition is a linearizable log.
 pub(crate) fn judge_logs(history: &History) {
-    let results = judge_log(history, &Context::default());
+    let results = check_plain_log(history, &Context::default());
     assert!(results.iter().all(|result| result.violations.is_empty()));
 }
 

@@ -6,7 +6,7 @@
 mod edn;
 mod kafka;
 
-use checker::{Options, Verdict, judge_text};
+use checker::{Options, Verdict, check_recorded_history};
 use checker_histories::readers::{Form, read_operations};
 use std::time::{Duration, Instant};
 
@@ -56,7 +56,7 @@ fn timed(act: impl FnOnce()) -> Duration {
 
 /// Judges the text of a history.
 fn judge_edn(text: &str, wanted: Verdict) {
-    let judged = judge_text(text, &Options::default()).expect("a history");
+    let judged = check_recorded_history(text, &Options::default()).expect("a history");
     assert_eq!(judged.verdict, wanted, "{:?}", judged.reasons);
 }
 

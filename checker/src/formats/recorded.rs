@@ -81,7 +81,7 @@ impl Default for Options {
 
 /// The result of judging a history.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Judged {
+pub struct CheckedHistory {
     /// `None` if the history has no operations to choose a model by.
     pub model: Option<Model>,
     pub verdict: Verdict,
@@ -102,9 +102,9 @@ pub struct Judged {
     pub requirements: Requirements,
 }
 
-impl Judged {
+impl CheckedHistory {
     fn of(model: Option<Model>, operations: usize, checks: Vec<CheckResult>) -> Self {
-        let mut judged = Judged {
+        let mut judged = CheckedHistory {
             model,
             verdict: Verdict::Inconclusive,
             reasons: Vec::new(),
@@ -137,9 +137,9 @@ impl Judged {
 ///
 /// # Errors
 /// Reports the first invalid line, or that the model does not support the format.
-pub fn judge_text(text: &str, options: &Options) -> Result<Judged, String> {
+pub fn check_recorded_history(text: &str, options: &Options) -> Result<CheckedHistory, String> {
     let Some(form) = Form::of(text)? else {
-        return Ok(Judged::of(options.model, 0, Vec::new()));
+        return Ok(CheckedHistory::of(options.model, 0, Vec::new()));
     };
     if form == Form::JsonLines {
         options.conventions.validate(None)?;
@@ -164,7 +164,7 @@ pub fn judge_text(text: &str, options: &Options) -> Result<Judged, String> {
     }
     match model {
         None => match operations.iter().next() {
-            None => Ok(Judged::of(None, 0, Vec::new())),
+            None => Ok(CheckedHistory::of(None, 0, Vec::new())),
             Some(first) => Err(format!(
                 "line {}: no model has the operation :{}; choose a model with --model",
                 first.line(),
@@ -179,32 +179,36 @@ pub fn judge_text(text: &str, options: &Options) -> Result<Judged, String> {
                 options.budget,
                 &options.conventions,
             )?;
-            Ok(Judged::of(model, operations.len(), checks))
+            Ok(CheckedHistory::of(model, operations.len(), checks))
         }
-        Some(Model::Kafka) => {
-            Ok(Judged::of(model, operations.len(), crate::formats::jepsen_kafka::judge(&operations, crate::judge)?))
-        }
-        Some(Model::Log) => {
-            Ok(Judged::of(model, operations.len(), crate::formats::jepsen_kafka::judge(&operations, crate::judge_log)?))
-        }
+        Some(Model::Kafka) => Ok(CheckedHistory::of(
+            model,
+            operations.len(),
+            crate::formats::jepsen_kafka::judge(&operations, crate::check_history)?,
+        )),
+        Some(Model::Log) => Ok(CheckedHistory::of(
+            model,
+            operations.len(),
+            crate::formats::jepsen_kafka::judge(&operations, crate::check_plain_log)?,
+        )),
     }
 }
 
-fn judge_json(text: &str, options: &Options) -> Result<Judged, String> {
+fn judge_json(text: &str, options: &Options) -> Result<CheckedHistory, String> {
     let (context, history) = crate::read_recording(text)?;
     let context = context.unwrap_or_default();
     let model = options.model.unwrap_or(Model::Kafka);
     let checks = match model {
-        Model::Kafka => crate::judge(&history, &context),
-        Model::Log => crate::judge_log(&history, &context),
+        Model::Kafka => crate::check_history(&history, &context),
+        Model::Log => crate::check_plain_log(&history, &context),
         _ => return Err(format!("JSON lines contain operations of Kafka; model {model} needs EDN or Jepsen's log")),
     };
     let (lag, groups) = (crate::realtime_lag(&history), crate::group_gaps(&history, &context));
-    let mut judged = Judged { lag, groups, ..Judged::of(Some(model), history.ops.len(), checks) };
+    let mut judged = CheckedHistory { lag, groups, ..CheckedHistory::of(Some(model), history.ops.len(), checks) };
     if let Some(why) = &context.incomplete {
         judged.conclude([RequirementKind::Runs.missing(crate::FINAL_CHECKS, why)].into_iter().collect());
     }
-    Ok(Judged { context, ..judged })
+    Ok(CheckedHistory { context, ..judged })
 }
 
 /// Returns the model of the first operation that belongs to only one.

@@ -455,12 +455,12 @@ fn every_mutation_is_found_by_its_check() {
         let mut evidence: Vec<String> = Vec::new();
         for (history, ctx) in &sample {
             let mut mutated = history.clone();
-            assert_eq!(fired(&judge(history, ctx)), Vec::<&str>::new());
+            assert_eq!(fired(&check_history(history, ctx)), Vec::<&str>::new());
             if !mutate(&mut mutated) {
                 continue;
             }
             assert_ne!(&mutated, history, "{check}: the mutation changed nothing");
-            let results = judge(&mutated, ctx);
+            let results = check_history(&mutated, ctx);
             assert!(fired(&results).contains(check), "{check} did not see that {story}; fired {:?}", fired(&results));
             also.extend(fired(&results).iter().filter(|id| *id != check).map(|id| (*id).to_owned()));
             let result = results.iter().find(|result| result.id == *check).expect("it fired");
@@ -481,7 +481,7 @@ fn every_mutation_is_found_by_its_check() {
 fn every_black_box_check_has_opportunities_in_a_long_history() {
     let mut runner = TestRunner::deterministic();
     let (history, ctx) = run(&steps(1500..1501).new_tree(&mut runner).expect("a strategy without filters").current());
-    for result in judge(&history, &ctx) {
+    for result in check_history(&history, &ctx) {
         assert!(result.opportunities > 0, "{} had none", result.id);
     }
 }
@@ -501,13 +501,13 @@ fn a_poll_that_returned_a_record_is_no_evidence_of_its_loss() {
             poll.position = poll.position.max(gone.offset.unwrap() + 1).min(poll.next_position);
         }
     }
-    let lost = judge(&history, &ctx).into_iter().find(|result| result.id == "lost-write").unwrap().violations;
+    let lost = check_history(&history, &ctx).into_iter().find(|result| result.id == "lost-write").unwrap().violations;
     assert!(!lost.is_empty() && lost.iter().all(|violation| violation.at_ns.is_none()), "{lost:?}");
 }
 
 #[test]
 fn an_empty_history_never_passes() {
-    for result in judge(&History::default(), &Context::default()) {
+    for result in check_history(&History::default(), &Context::default()) {
         assert_eq!((result.outcome, result.opportunities), (CheckOutcome::Vacuous, 0), "{}", result.id);
     }
 }
@@ -524,9 +524,9 @@ fn before_transaction_version_2_a_wrong_decision_is_allowed_and_counted() {
                 mutate(&mut history).then_some((history, ctx))
             })
             .expect("a transaction that was read");
-        assert!(fired(&judge(&history, &ctx)).contains(&check), "{check}");
+        assert!(fired(&check_history(&history, &ctx)).contains(&check), "{check}");
         let old = Context { transaction_version: TransactionVersion(1), ..ctx };
-        let results = judge(&history, &old);
+        let results = check_history(&history, &old);
         assert!(!fired(&results).contains(&check), "{check}");
         let result = results.iter().find(|result| result.id == check).expect("every check has a result");
         assert!(result.allowed["known:KAFKA-17754"] > 0, "{check}: {:?}", result.allowed);

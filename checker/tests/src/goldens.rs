@@ -104,7 +104,7 @@ fn leader_loses_power(acks: Acks) -> History {
 
 #[test]
 fn a_record_lost_with_acks_1_is_counted_by_reason() {
-    let results = judge(&leader_loses_power(Acks::Leader), &Story::ctx(&[power_loss_at(7)]));
+    let results = check_history(&leader_loses_power(Acks::Leader), &Story::ctx(&[power_loss_at(7)]));
     assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));
     let by_id = |id: &str| results.iter().find(|result| result.id == id).expect("every check tells");
     assert_eq!(by_id("lost-write").allowed, [("acks-1-power-loss".to_owned(), 1)].into());
@@ -115,28 +115,28 @@ fn a_record_lost_with_acks_1_is_counted_by_reason() {
 #[test]
 fn a_run_that_allows_no_loss_reports_the_lost_record() {
     let ctx = Context { allowed: Allowed::None, ..Story::ctx(&[power_loss_at(7)]) };
-    let results = judge(&leader_loses_power(Acks::Leader), &ctx);
+    let results = check_history(&leader_loses_power(Acks::Leader), &ctx);
     insta::assert_snapshot!("acks_1_with_nothing_allowed", evidence(&results));
 }
 
 #[test]
 fn a_leader_change_excuses_acks_1_but_not_acks_all() {
     let change = Excuse { kind: ExcuseKind::LeaderChange, ..power_loss_at(7) };
-    assert_eq!(fired(&judge(&leader_loses_power(Acks::Leader), &Story::ctx(&[change]))), Vec::<&str>::new());
-    let results = judge(&leader_loses_power(Acks::All), &Story::ctx(&[change]));
+    assert_eq!(fired(&check_history(&leader_loses_power(Acks::Leader), &Story::ctx(&[change]))), Vec::<&str>::new());
+    let results = check_history(&leader_loses_power(Acks::All), &Story::ctx(&[change]));
     insta::assert_snapshot!("acks_all_lost", evidence(&results));
 }
 
 #[test]
 fn a_loss_excuses_only_records_sent_before_it_ended() {
-    let results = judge(&leader_loses_power(Acks::Leader), &Story::ctx(&[power_loss_at(1)]));
+    let results = check_history(&leader_loses_power(Acks::Leader), &Story::ctx(&[power_loss_at(1)]));
     assert_eq!(fired(&results), ["lost-write", "unseen", "inconsistent-offset", "l1-append-order"]);
 }
 
 #[test]
 fn a_loss_beyond_the_budget_is_no_violation_of_acks_all() {
     let beyond = Excuse { kind: ExcuseKind::LossBeyondBudget, ..power_loss_at(7) };
-    let results = judge(&leader_loses_power(Acks::All), &Story::ctx(&[beyond]));
+    let results = check_history(&leader_loses_power(Acks::All), &Story::ctx(&[beyond]));
     assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));
     assert_eq!(results[0].allowed, [("loss-beyond-budget".to_owned(), 1)].into());
 }
@@ -145,16 +145,16 @@ fn a_loss_beyond_the_budget_is_no_violation_of_acks_all() {
 fn an_unclean_election_excuses_losses_only_where_it_is_enabled() {
     let unclean = Excuse { kind: ExcuseKind::UncleanElection, ..power_loss_at(7) };
     let mut ctx = Story::ctx(&[unclean]);
-    assert!(fired(&judge(&leader_loses_power(Acks::All), &ctx)).contains(&"lost-write"));
+    assert!(fired(&check_history(&leader_loses_power(Acks::All), &ctx)).contains(&"lost-write"));
     ctx.defaults.unclean_election = true;
-    assert_eq!(fired(&judge(&leader_loses_power(Acks::All), &ctx)), Vec::<&str>::new());
+    assert_eq!(fired(&check_history(&leader_loses_power(Acks::All), &ctx)), Vec::<&str>::new());
 }
 
 #[test]
 fn a_consumer_that_starts_in_the_middle_shows_no_loss() {
     let history = Story::new().send(1, Acks::All, 1, 0).send(1, Acks::All, 2, 1).reads(9, 1, &[2], false).history;
     let ctx = Context { final_reads_reached_end: [].into(), ..Story::ctx(&[]) };
-    let results = judge(&history, &ctx);
+    let results = check_history(&history, &ctx);
     assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));
     let lost = &results[0];
     assert_eq!((lost.id.as_str(), lost.opportunities), ("lost-write", 1), "only the record that it passed counts");
@@ -163,7 +163,7 @@ fn a_consumer_that_starts_in_the_middle_shows_no_loss() {
 #[test]
 fn records_past_the_end_of_the_final_reads_are_unseen() {
     let history = Story::new().send(1, Acks::All, 1, 0).send(1, Acks::All, 2, 1).reads(9, 0, &[1], true).history;
-    assert_eq!(fired(&judge(&history, &Story::ctx(&[]))), ["unseen"]);
+    assert_eq!(fired(&check_history(&history, &Story::ctx(&[]))), ["unseen"]);
 }
 
 #[test]
@@ -174,9 +174,9 @@ fn a_log_end_that_moves_back_is_a_violation_unless_the_leader_was_deposed() {
     };
     let story = Story::new().send(1, Acks::All, 1, 0).op(5, Outcome::Ok, tail(1)).op(5, Outcome::Ok, tail(0));
     let history = story.reads(9, 0, &[1], true).history;
-    assert_eq!(fired(&judge(&history, &Story::ctx(&[]))), ["l2-end-reads", "l3-end-monotone"]);
+    assert_eq!(fired(&check_history(&history, &Story::ctx(&[]))), ["l2-end-reads", "l3-end-monotone"]);
     let deposed = Excuse { kind: ExcuseKind::LeaderChange, at: SimTime(0), until: None };
-    let results = judge(&history, &Story::ctx(&[deposed]));
+    let results = check_history(&history, &Story::ctx(&[deposed]));
     assert_eq!(fired(&results), Vec::<&str>::new());
     let order = results.iter().find(|result| result.id == "l3-end-monotone").expect("every check tells");
     assert_eq!(order.allowed, [("stale-leader".to_owned(), 1)].into());
@@ -188,7 +188,7 @@ fn a_new_leader_may_return_a_low_high_watermark_to_fetches_but_not_to_list_offse
     let acked = || Story::new().send(1, Acks::All, 1, 0);
     let refused = |history: Story, excuses: &[Excuse]| {
         let history = history.reads(9, 0, &[1], true).history;
-        fired(&judge(&history, &Story::ctx(excuses))).into_iter().map(str::to_owned).collect::<Vec<_>>()
+        fired(&check_history(&history, &Story::ctx(excuses))).into_iter().map(str::to_owned).collect::<Vec<_>>()
     };
     let poll = || acked().reads(5, 0, &[], false);
     assert_eq!(refused(poll(), &[]), ["stale-poll"]);
@@ -196,7 +196,7 @@ fn a_new_leader_may_return_a_low_high_watermark_to_fetches_but_not_to_list_offse
     let (broker, leader_epoch) = (NodeId(1), Some(LeaderEpoch(0)));
     let tail = OpKind::TailRead(TailRead { partition: partition(0), end: Offset(0), broker, leader_epoch });
     assert_eq!(refused(acked().op(5, Outcome::Ok, tail), &[recovering]), ["l2-end-reads"]);
-    let lost = judge(&leader_loses_power(Acks::Leader), &Story::ctx(&[recovering]));
+    let lost = check_history(&leader_loses_power(Acks::Leader), &Story::ctx(&[recovering]));
     assert_eq!(fired(&lost), ["lost-write", "unseen", "inconsistent-offset", "l1-append-order"]);
 }
 
@@ -206,7 +206,7 @@ fn a_record_that_an_unclean_election_lost_may_be_missing_until_another_one_resto
         let unclean = Excuse { kind: ExcuseKind::UncleanElection, ..power_loss_at(election_ms) };
         let mut ctx = Story::ctx(&[unclean]);
         ctx.defaults.unclean_election = true;
-        fired(&judge(&history.history, &ctx)).into_iter().map(str::to_owned).collect::<Vec<_>>()
+        fired(&check_history(&history.history, &ctx)).into_iter().map(str::to_owned).collect::<Vec<_>>()
     };
     let sent = || Story::new().send(1, Acks::All, 1, 0);
     let lost = || sent().reads(5, 0, &[], false).reads(9, 0, &[1], true);
@@ -221,7 +221,7 @@ fn a_retry_after_the_producer_expired_may_be_a_duplicate() {
     let mut history = Story::new().send(1, Acks::All, 1, 0).reads(9, 0, &[1, 1], true).history;
     let refused = |history: &History| {
         let ctx = Context { producer_expiration_ms: Some(500), ..Story::ctx(&[]) };
-        fired(&judge(history, &ctx)).into_iter().map(str::to_owned).collect::<Vec<_>>()
+        fired(&check_history(history, &ctx)).into_iter().map(str::to_owned).collect::<Vec<_>>()
     };
     assert_eq!(refused(&history), ["duplicate"], "the client had its answer before the producer expired");
     history.ops[1].invoked = SimTime(700_000_000);
@@ -232,13 +232,13 @@ fn a_retry_after_the_producer_expired_may_be_a_duplicate() {
 
 #[test]
 fn a_violation_wins_and_an_idle_run_never_passes() {
-    let results = judge(&leader_loses_power(Acks::All), &Story::ctx(&[]));
+    let results = check_history(&leader_loses_power(Acks::All), &Story::ctx(&[]));
     let busy = Progress { acked: 4, read: 2, produces: true, consumes: true, ..Progress::default() };
     let (found, reasons) = verdict(&results, &Progress { stuck: Some("no event left".to_owned()), ..busy.clone() });
     assert_eq!(found, Verdict::Violation);
     assert!(reasons[0].starts_with("lost-write: An acknowledged record"), "{reasons:?}");
 
-    let clean = judge(&Story::new().send(1, Acks::All, 1, 0).reads(9, 0, &[1], true).history, &Story::ctx(&[]));
+    let clean = check_history(&Story::new().send(1, Acks::All, 1, 0).reads(9, 0, &[1], true).history, &Story::ctx(&[]));
     assert_eq!(verdict(&clean, &busy), (Verdict::Pass, Vec::new()));
     let (found, reasons) = verdict(&clean, &Progress { acked: 0, ..busy.clone() });
     assert_eq!((found, reasons), (Verdict::Inconclusive, vec!["no record was acknowledged".to_owned()]));
@@ -253,5 +253,8 @@ fn a_violation_wins_and_an_idle_run_never_passes() {
     let mut unknown = clean;
     unknown[0].outcome = CheckOutcome::Unknown;
     assert_eq!(verdict(&unknown, &busy).0, Verdict::Inconclusive);
-    assert_eq!(verdict(&judge(&History::default(), &Story::ctx(&[])), &Progress::default()).0, Verdict::Inconclusive);
+    assert_eq!(
+        verdict(&check_history(&History::default(), &Story::ctx(&[])), &Progress::default()).0,
+        Verdict::Inconclusive
+    );
 }

@@ -15,7 +15,7 @@ struct Judged {
 }
 
 /// Judges a history by the model that its operations suggest, unless `model` names one.
-fn judge_text(text: &str, model: Option<Model>, level: Level) -> Result<Judged, String> {
+fn check_recorded_history(text: &str, model: Option<Model>, level: Level) -> Result<Judged, String> {
     let form = readers::Form::of(text)?.expect("a history");
     let operations = readers::read_operations(text, form)?;
     let model = model.or_else(|| operations.iter().find_map(|operation| Model::of(&operation, &operations)));

@@ -1,4 +1,4 @@
-use checker::{CheckOutcome, Judged, Options, Verdict, judge_text};
+use checker::{CheckOutcome, CheckedHistory, Options, Verdict, check_recorded_history};
 use std::fmt::Write;
 
 /// Writes EDN. Each entry is `process outcome :f steps`. Steps are `send key value@offset` and `poll key value@offset … key …`,
@@ -61,9 +61,9 @@ fn step(step: &str) -> (String, String) {
     ("[:poll]".to_owned(), answered)
 }
 
-fn judged(ops: &[&str]) -> Judged {
+fn judged(ops: &[&str]) -> CheckedHistory {
     let text = history(ops);
-    judge_text(&text, &Options::default()).unwrap_or_else(|error| panic!("{error}\n{text}"))
+    check_recorded_history(&text, &Options::default()).unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
 /// The checks that are violated.
@@ -73,7 +73,7 @@ fn violated(ops: &[&str]) -> Vec<String> {
 }
 
 #[track_caller]
-fn violations(judged: &Judged) -> Vec<String> {
+fn violations(judged: &CheckedHistory) -> Vec<String> {
     let violated = judged.checks.iter().filter(|check| check.outcome == CheckOutcome::Violation);
     let names: Vec<String> = violated.map(|check| check.id.clone()).collect();
     assert_eq!(judged.verdict == Verdict::Violation, !names.is_empty());
@@ -236,10 +236,10 @@ fn an_append_that_was_acknowledged_before_another_was_sent_has_the_lower_offset(
 }
 
 /// All at the same time.
-fn together(ops: &[&str]) -> Judged {
+fn together(ops: &[&str]) -> CheckedHistory {
     let text = history(ops);
     let (invoked, returned): (Vec<&str>, Vec<&str>) = text.lines().partition(|line| line.contains(":type :invoke"));
-    judge_text(&[invoked, returned].concat().join("\n"), &Options::default()).expect("a history")
+    check_recorded_history(&[invoked, returned].concat().join("\n"), &Options::default()).expect("a history")
 }
 
 #[test]
@@ -292,6 +292,7 @@ fn invalid_operations_are_reported_with_their_line() {
     let contradiction = op("send", "[[:send 1 2]]") + "{:process 0, :type :ok, :f :send, :value [[:send 1 [0 3]]]}";
     let texts = [&texts[..], &[contradiction]].concat();
     let options = Options { model: Some(checker::Model::Kafka), ..Options::default() };
-    let text = texts.iter().map(|text| format!("{text}\n    {}\n", judge_text(text, &options).expect_err(text)));
+    let text =
+        texts.iter().map(|text| format!("{text}\n    {}\n", check_recorded_history(text, &options).expect_err(text)));
     insta::assert_snapshot!(text.collect::<String>());
 }

@@ -22,7 +22,7 @@ use reference::partition;
 
 /// The result of one check of a history.
 fn judge_one(check: &str, history: &History, ctx: &Context) -> CheckResult {
-    checker::history_checks(history, ctx).into_iter().find(|result| result.id == check).expect("a check of histories")
+    checker::check_history(history, ctx).into_iter().find(|result| result.id == check).expect("a check of histories")
 }
 
 /// The checks that found a violation.

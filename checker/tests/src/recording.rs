@@ -14,7 +14,7 @@ proptest! {
         let (context, read) = read_recording(&write_recording(&ctx, &history)).expect("it was just written");
         prop_assert_eq!(&read, &history);
         prop_assert_eq!(context, Some(ctx.clone()));
-        prop_assert_eq!(judge(&read, &ctx), judge(&history, &ctx));
+        prop_assert_eq!(check_history(&read, &ctx), check_history(&history, &ctx));
         prop_assert_eq!(read_history(&write_history(&history)).expect("it was just written"), history);
     }
 

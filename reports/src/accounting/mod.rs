@@ -157,7 +157,7 @@ impl Account {
     pub(crate) fn from_timeline(timeline: &Timeline) -> Self {
         let mut facts = Facts::default();
         timeline.observed.iter().for_each(|one| facts.observe(one.at, one.node, &one.fact));
-        let (_, harmed) = checker::judge_and_count(&timeline.history, &timeline.context);
+        let (_, harmed) = checker::check_history_and_count(&timeline.history, &timeline.context);
         let mut account = Account::new(timeline, &facts, &harmed, Vec::new());
         // Its producers skipped records without counting them, and it lacks the errors of clocks.
         account.unmeasured.extend([Kind::NeverSent, Kind::DeletedEarly]);

@@ -55,7 +55,7 @@ fn with_losses(faults: &str) -> (Context, History) {
 }
 
 fn violated(context: &Context, history: &History) -> Vec<String> {
-    let results = checker::history_checks(history, context).into_iter();
+    let results = checker::check_history(history, context).into_iter();
     results.filter(|result| result.outcome == CheckOutcome::Violation).map(|result| result.id).collect()
 }
 
@@ -186,7 +186,7 @@ proptest! {
         // Inside the reach of a loss of committed records, promises about the old group and transactions are reported as not judged.
         let is_loss = |entry: &LedgerEntry| matches!(entry.reason, Reason::UncleanElection | Reason::LossBeyondBudget);
         let may_be_reached = (edit == 0 || check == "aborted-read") && context.ledger.iter().flatten().any(is_loss);
-        let result = checker::history_checks(&history, &context).into_iter().find(|result| result.id == check).unwrap();
+        let result = checker::check_history(&history, &context).into_iter().find(|result| result.id == check).unwrap();
         if may_be_reached && result.outcome != CheckOutcome::Violation {
             prop_assert!(result.allowed_in_all() > 0 && !result.not_judged.is_empty(), "{:?}", result);
         } else {
@@ -198,7 +198,7 @@ proptest! {
 #[test]
 fn every_allowed_finding_needs_the_ledger_and_fails_where_none_is_allowed() {
     for (context, history) in RUNS.iter() {
-        let results = checker::history_checks(history, context).into_iter();
+        let results = checker::check_history(history, context).into_iter();
         let allowed: Vec<String> =
             results.filter(|result| result.allowed_in_all() > 0).map(|result| result.id).collect();
         assert_eq!(violated(context, history), [""; 0]);

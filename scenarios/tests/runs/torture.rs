@@ -1,7 +1,7 @@
 //! The verdict on a cluster that fails while the clients work. It is simulated, because they wait for minutes.
 
 use broker_security::ClientSettings;
-use checker::{Context, Judged, Verdict, WhiteBox};
+use checker::{CheckedHistory, Context, Verdict, WhiteBox};
 use scenarios_file::Scenario;
 use scenarios_runner::cluster::{Cluster, Shared, bootstrap};
 use scenarios_runner::torture::{Kind, Plan, Recording, run_in};
@@ -9,7 +9,7 @@ use sim::{HostId, World};
 use std::sync::Arc;
 use std::time::Duration;
 
-fn judged_after(fault: fn(&World, HostId)) -> Judged {
+fn judged_after(fault: fn(&World, HostId)) -> CheckedHistory {
     let run = sim::run(1, sim::Config::default(), move |world| async move {
         let mut scenario = Scenario::default();
         (scenario.cluster.brokers, scenario.cluster.controllers) = (1, 0);
@@ -33,7 +33,8 @@ fn judged_after(fault: fn(&World, HostId)) -> Judged {
         futures_util::future::join(run_in(world.env(host).unwrap(), &plan, &|_| false), fail).await.0
     });
     let Recording { context, history } = run.expect_clean().unwrap();
-    checker::judge_text(&checker::write_recording(&context, &history), &checker::Options::default()).unwrap()
+    checker::check_recorded_history(&checker::write_recording(&context, &history), &checker::Options::default())
+        .unwrap()
 }
 
 #[test]

@@ -10,11 +10,11 @@ proptest! {
     #[test]
     fn a_correct_cluster_is_never_accused(steps in steps(0..200)) {
         let (history, ctx) = run(&steps);
-        let results = judge(&history, &ctx);
+        let results = check_history(&history, &ctx);
         prop_assert!(fired(&results).is_empty(), "{}", evidence(&results));
         // Without observations of the brokers, there must be no new violations.
         let unwatched = Context { excuses: None, ..ctx };
-        let results = judge(&history, &unwatched);
+        let results = check_history(&history, &unwatched);
         prop_assert!(fired(&results).is_empty(), "unwatched: {}", evidence(&results));
     }
 
@@ -30,7 +30,7 @@ proptest! {
             }
             op.returned = op.returned.map(|at| SimTime(at.0 + 50_000_000));
         }
-        let results = judge(&history, &ctx);
+        let results = check_history(&history, &ctx);
         prop_assert!(fired(&results).is_empty(), "{}", evidence(&results));
     }
 }
@@ -51,7 +51,7 @@ proptest! {
             (excuse.at, excuse.until) = (later(excuse.at), excuse.until.map(later));
         }
         let reported = |history, ctx| {
-            let results = judge(history, ctx);
+            let results = check_history(history, ctx);
             results.into_iter().map(|found| (found.id, found.outcome, found.opportunities, found.allowed)).collect()
         };
         let (before, after): (Vec<_>, Vec<_>) = (reported(&history, &ctx), reported(&other, &moved));

@@ -51,7 +51,7 @@ fn skips(polls: &[&[Record]], after_seek: bool, log: &[Record]) -> bool {
         };
         add(1 + u32::from(is_final), OpKind::Poll(poll));
     }
-    fired(&judge(&history, &Context::default())).contains(&"poll-skip")
+    fired(&check_history(&history, &Context::default())).contains(&"poll-skip")
 }
 
 /// The final log. Value 2 was lost in an unclean election, and value 3 took its offset.

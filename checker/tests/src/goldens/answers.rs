@@ -87,7 +87,7 @@ fn illegal_responses_are_found() {
         ),
         ("two defaults of one broker", "config-answers", vec![described(1, "7"), described(1, "8")]),
     ] {
-        let results = judge(&story(ops).history, &ctx());
+        let results = check_history(&story(ops).history, &ctx());
         assert_eq!(fired(&results), [check], "{what}");
         writeln!(text, "{what}\n{}", evidence(&results)).expect("a string");
     }
@@ -147,7 +147,7 @@ fn brokers_may_have_older_metadata_than_others() {
         ("what was refused counts for nothing", refused_set),
         ("what nobody knows of may come late", unknown),
     ] {
-        let results = judge(&reported_story.history, &ctx());
+        let results = check_history(&reported_story.history, &ctx());
         assert_eq!(fired(&results), Vec::<&str>::new(), "{what}: {}", evidence(&results));
     }
 }
@@ -155,7 +155,7 @@ fn brokers_may_have_older_metadata_than_others() {
 #[test]
 fn a_rejected_value_must_not_be_returned() {
     let refused = Story::new().op(1, OK, described(1, "7")).op(1, Outcome::Fail, set("8")).op(1, OK, described(1, "8"));
-    assert_eq!(fired(&judge(&refused.history, &ctx())), ["config-answers"]);
+    assert_eq!(fired(&check_history(&refused.history, &ctx())), ["config-answers"]);
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn a_lost_metadata_log_excuses_old_responses() {
     let loss = Excuse { kind: ExcuseKind::LossBeyondBudget, at: SimTime(0), until: None };
     let forgot = Context { excuses: Some([(TopicIdPartition::METADATA, vec![loss])].into()), ..ctx() };
     let older = story(vec![metadata(1, &[(0, 5, Some(1))]), metadata(1, &[(0, 4, Some(2))])]);
-    let results = judge(&older.history, &forgot);
+    let results = check_history(&older.history, &forgot);
     assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));
     assert_eq!(results.iter().map(|result| result.allowed.get("loss-beyond-budget").unwrap_or(&0)).sum::<u64>(), 1);
 }
@@ -172,13 +172,13 @@ fn a_lost_metadata_log_excuses_old_responses() {
 fn failed_requests_have_no_response() {
     let reported_in_vain = |came: Outcome| Story::new().op(1, OK, described(1, "7")).op(1, came, described(1, "8"));
     for (came, refused) in [(OK, &["config-answers"][..]), (Outcome::Unknown, &[]), (Outcome::Fail, &[])] {
-        assert_eq!(fired(&judge(&reported_in_vain(came).history, &ctx())), refused, "{came:?}");
+        assert_eq!(fired(&check_history(&reported_in_vain(came).history, &ctx())), refused, "{came:?}");
     }
 }
 
 #[test]
 fn each_response_after_the_first_is_an_opportunity() {
-    let results = judge(&story(vec![described(1, "7"), described(1, "7"), described(1, "7")]).history, &ctx());
+    let results = check_history(&story(vec![described(1, "7"), described(1, "7"), described(1, "7")]).history, &ctx());
     let configs = results.iter().find(|result| result.id == "config-answers").expect("every check tells");
     assert_eq!(configs.opportunities, 4, "as a default, and in the order of time");
 }

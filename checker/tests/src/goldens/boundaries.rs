@@ -9,7 +9,7 @@ use broker_types::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId};
 use checker::*;
 
 fn refuses(check: &str, story: &Story, ctx: &Context) -> bool {
-    fired(&judge(&story.history, ctx)).contains(&check)
+    fired(&check_history(&story.history, ctx)).contains(&check)
 }
 
 /// The index finds values by a hash, and many values share a slot.
@@ -310,7 +310,7 @@ fn a_member_that_got_a_partition_back_continues_at_the_groups_offset() {
 }
 
 fn opportunities(check: &str, story: &Story) -> u64 {
-    let results = judge(&story.history, &ctx());
+    let results = check_history(&story.history, &ctx());
     results.iter().find(|result| result.id == check).expect("every check tells").opportunities
 }
 
@@ -420,7 +420,7 @@ fn a_retry_may_be_written_again_only_by_a_leader_that_copied_nothing_of_its_prod
         let story = story.reads(5, 0, &[1, 2, 1], true);
         let leaders = leaders.iter().map(|(start, copied_from)| (Offset(*start), Offset(*copied_from))).collect();
         let ctx = Context { copied_from: [(partition(0), leaders)].into(), ..Context::default() };
-        fired(&judge(&story.history, &ctx)).contains(&"duplicate")
+        fired(&check_history(&story.history, &ctx)).contains(&"duplicate")
     };
     assert!(!fails(2, &[(2, 1)]));
     assert!(fails(1, &[(2, 1)]), "it copied a later record of that producer");

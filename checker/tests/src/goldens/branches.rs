@@ -15,7 +15,7 @@ fn is_missed(story: Story, from: i64, before: usize) -> bool {
     let lost = Lost::Records { partition: partition(0), offsets, leader: NodeId(2) };
     let ledger = Some(vec![LedgerEntry::instant(at, Reason::UncleanElection, lost)]);
     let lineage = Some(lineage_of(0, &summary));
-    fired(&judge(&story.history, &Context { ledger, lineage, ..ctx() })).contains(&"contiguity")
+    fired(&check_history(&story.history, &Context { ledger, lineage, ..ctx() })).contains(&"contiguity")
 }
 
 /// A transaction with one record, and then two readers. Only the second gets the record.
@@ -49,7 +49,7 @@ fn a_position_from_a_deleted_topic_explains_only_the_records_below_it_in_the_new
         let story = Story::new().send(1, Acks::All, 1, 0).send(1, Acks::All, 2, 1);
         let story = story.op(5, OK, assign(GroupProtocol::Classic, 1, &[0])).op(5, OK, commit(1, 2));
         let kept_positions = vec![(group.to_owned(), partition(index), Offset(position))];
-        fired(&judge(&story.history, &Context { kept_positions, ..ctx() })).contains(&"group-delivery")
+        fired(&check_history(&story.history, &Context { kept_positions, ..ctx() })).contains(&"group-delivery")
     };
     assert!(!is_skipped("billing", 0, 2));
     assert!(is_skipped("billing", 0, 1), "the second record lies at the position");

@@ -91,7 +91,7 @@ fn illegal_histories_are_found_and_shown_with_few_operations() {
             Story::new().op(1, OK, transactional("billing", 7)).op(2, OK, producer(7)),
         ),
     ] {
-        let results = judge(&reported_story.history, &ctx());
+        let results = check_history(&reported_story.history, &ctx());
         assert_eq!(fired(&results), [check], "{story}");
         writeln!(text, "{story}\n{}", evidence(&results)).expect("a string");
     }
@@ -118,10 +118,10 @@ fn similar_legal_histories_pass() {
         ),
         ("a topic that is refused fewer", extended(2, Outcome::Fail, Some("INVALID_PARTITIONS")).history),
     ] {
-        let results = judge(&history, &ctx());
+        let results = check_history(&history, &ctx());
         assert_eq!(fired(&results), Vec::<&str>::new(), "{story}: {}", evidence(&results));
     }
-    let results = judge(&again, &ctx());
+    let results = check_history(&again, &ctx());
     assert!(!fired(&results).contains(&"producer-id-once"), "a transactional id keeps its producer id");
 }
 
@@ -129,7 +129,7 @@ fn similar_legal_histories_pass() {
 fn a_lost_metadata_log_is_an_excuse() {
     let loss = Excuse { kind: ExcuseKind::LossBeyondBudget, at: SimTime(0), until: None };
     let forgot = Context { excuses: Some([(TopicIdPartition::METADATA, vec![loss])].into()), ..ctx() };
-    let results = judge(&created_twice(OK, None).history, &forgot);
+    let results = check_history(&created_twice(OK, None).history, &forgot);
     assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));
     assert_eq!(results.iter().map(|result| result.allowed.get("loss-beyond-budget").unwrap_or(&0)).sum::<u64>(), 1);
 }

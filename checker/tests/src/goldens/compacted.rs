@@ -17,7 +17,7 @@ fn result(check: &str, story: Story, cleaned: i64, lost: Lost, conserved_total: 
     let entry = LedgerEntry::instant(SimTime(u64::MAX / 2), Reason::UncleanElection, lost);
     let cleaned_below = [(partition(2), Offset(cleaned))].into();
     let ctx = Context { cleaned_below, ledger: Some(vec![entry]), conserved_total, ..ctx() };
-    judge(&story.history, &ctx).into_iter().find(|result| result.id == check).unwrap()
+    check_history(&story.history, &ctx).into_iter().find(|result| result.id == check).unwrap()
 }
 
 fn record(index: i32, offset: i64) -> Lost {
@@ -78,7 +78,7 @@ fn a_poll_may_lack_a_record_only_if_its_broker_had_removed_it_before() {
         });
         let lineage = Some(lineage_of(2, &summary));
         let cleaned_below = [(partition(2), Offset(2))].into();
-        fired(&judge(&history, &Context { cleaned_below, ledger: Some(Vec::new()), lineage, ..ctx() }))
+        fired(&check_history(&history, &Context { cleaned_below, ledger: Some(Vec::new()), lineage, ..ctx() }))
             .contains(&"contiguity")
     };
     assert!(!is_missed(0, 1, 0));

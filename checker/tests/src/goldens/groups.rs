@@ -198,7 +198,7 @@ fn transferred(second: i64) -> Story {
 }
 
 fn refused(text: &mut String, story: &str, check: &str, history: &History) {
-    let results = judge(history, &ctx());
+    let results = check_history(history, &ctx());
     assert!(fired(&results).contains(&check), "{story}: {check} is not among {:?}", fired(&results));
     let violation = results.iter().find(|result| result.id == check).map(|result| &result.violations[0]);
     let evidence = violation.expect("it fired").evidence.join("\n    ");
@@ -265,7 +265,7 @@ fn similar_legal_histories_pass() {
             delivered(3, 3).op(5, OK, commit(1, 1)).op(5, OK, reported_offset(true, Some(1))),
         ),
     ] {
-        let results = judge(&reported_story.history, &ctx());
+        let results = check_history(&reported_story.history, &ctx());
         assert_eq!(fired(&results), Vec::<&str>::new(), "{story}: {}", evidence(&results));
     }
 }
@@ -276,7 +276,7 @@ fn a_commit_of_no_offsets_is_not_stale() {
         let mut story = lagging(Classic, &[0]);
         let Some(OpKind::CommitOffsets(commit)) = story.history.ops.last_mut().map(|op| &mut op.kind) else { panic!() };
         commit.offsets.truncate(offsets);
-        fired(&judge(&story.history, &ctx())).contains(&"stale-commit")
+        fired(&check_history(&story.history, &ctx())).contains(&"stale-commit")
     };
     assert_eq!([0, 1].map(is_stale), [false, true]);
 }
@@ -290,15 +290,15 @@ fn a_group_that_starts_at_the_log_end_does_not_receive_earlier_records() {
         .op(5, OK, read(0, 1, 2, &[(1, 2)], false))
         .op(5, OK, commit(1, 2))
         .op(9, OK, read(0, 0, 2, &[(0, 1), (1, 2)], true));
-    assert_eq!(fired(&judge(&story.history, &ctx())), ["group-delivery"]);
+    assert_eq!(fired(&check_history(&story.history, &ctx())), ["group-delivery"]);
     let latest = Context { offset_reset: OffsetReset::Latest, ..ctx() };
-    assert_eq!(fired(&judge(&story.history, &latest)), Vec::<&str>::new());
+    assert_eq!(fired(&check_history(&story.history, &latest)), Vec::<&str>::new());
 }
 
 #[test]
 fn without_require_stable_an_old_offset_may_be_returned() {
     let history = delivered(3, 1).op(5, OK, commit(1, 3)).op(5, OK, reported_offset(false, Some(1))).history;
-    let results = judge(&history, &ctx());
+    let results = check_history(&history, &ctx());
     let lost = results.iter().find(|result| result.id == "lost-offset").expect("every check tells");
     assert_eq!(lost.allowed, [("stale-coordinator".to_owned(), 1)].into());
 }
@@ -307,7 +307,7 @@ fn without_require_stable_an_old_offset_may_be_returned() {
 fn an_offset_may_only_expire_after_its_retention_time() {
     let judged = |reported: Option<i64>, limit: u64| {
         let history = delivered(3, 1).op(5, OK, commit(1, 3)).op(5, OK, reported_offset(true, reported)).history;
-        let results = judge(&history, &Context { offsets_retention_ms: Some(limit), ..ctx() });
+        let results = check_history(&history, &Context { offsets_retention_ms: Some(limit), ..ctx() });
         fired(&results).into_iter().map(str::to_owned).collect::<Vec<_>>()
     };
     assert_eq!(judged(None, 1), Vec::<String>::new());
@@ -325,7 +325,7 @@ fn an_offset_can_expire_before_its_client_sees_the_result_of_the_commit() {
         commit.returned = Some(SimTime(u64::from(u32::MAX)));
         let lost = Lost::GroupOffsets { group: expired.to_owned() };
         let ledger = Some(vec![LedgerEntry::instant(lookup.invoked, Reason::OffsetsExpired, lost)]);
-        fired(&judge(&history, &Context { ledger, offsets_retention_ms: Some(1), ..ctx() }))
+        fired(&check_history(&history, &Context { ledger, offsets_retention_ms: Some(1), ..ctx() }))
             .contains(&"linearizable-offset")
     };
     assert_eq!([fires("billing"), fires("other")], [false, true]);
@@ -339,7 +339,7 @@ fn after_a_loss_of_its_group_a_fetch_may_return_any_offset_that_was_committed() 
         let at = SimTime(history.ops.last().unwrap().returned.unwrap().0 + late);
         let lost = Lost::GroupState { group: group.to_owned() };
         let ledger = Some(vec![LedgerEntry::instant(at, Reason::LossBeyondBudget, lost)]);
-        fired(&judge(&history, &Context { ledger, ..ctx() })).contains(&"lost-offset")
+        fired(&check_history(&history, &Context { ledger, ..ctx() })).contains(&"lost-offset")
     };
     assert!(!fires(None, "billing", 0) && !fires(Some(1), "billing", 0));
     assert!(fires(None, "other", 0), "the loss does not reach this group");
@@ -352,7 +352,7 @@ fn a_coordinator_that_lost_its_log_may_have_lost_commits() {
     let story = succeeded(Classic, 4, OK).history;
     let loss = Excuse { kind: ExcuseKind::LossBeyondBudget, at: SimTime(0), until: Some(SimTime(1)) };
     let forgot = Context { excuses: Some([(partition(7), vec![loss])].into()), ..ctx() };
-    let results = judge(&story, &forgot);
+    let results = check_history(&story, &forgot);
     assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));
 }
 
@@ -360,7 +360,7 @@ fn a_coordinator_that_lost_its_log_may_have_lost_commits() {
 fn offsets_committed_outside_transactions_guarantee_only_at_least_once() {
     let mut history = transformed(0, 0, [0, 2]).op(9, OK, read(3, 0, 4, &[(0, 11), (2, 12)], true)).history;
     history.ops.retain(|op| !matches!(op.kind, OpKind::Begin | OpKind::EndTransaction(_)));
-    let results = judge(&history, &ctx());
+    let results = check_history(&history, &ctx());
     assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));
     let once = results.iter().find(|result| result.id == "transform-once").expect("every check tells");
     assert_eq!(once.outcome, CheckOutcome::Vacuous);
@@ -372,7 +372,7 @@ fn a_generation_repeats_only_after_its_own_group_was_deleted() {
     let OpKind::Assign(first) = &history.ops[1].kind else { unreachable!() };
     let fails = |group: &str, op: usize| {
         let ctx = Context { deleted_groups: vec![(group.to_owned(), history.ops[op].invoked)], ..ctx() };
-        fired(&judge(&history, &ctx)).contains(&"double-ownership")
+        fired(&check_history(&history, &ctx)).contains(&"double-ownership")
     };
     assert_eq!([0, 2, 4].map(|op| fails(&first.group, op)), [true, false, true]);
     assert!(fails("other", 2));
@@ -390,7 +390,7 @@ fn a_late_assignment_of_a_deleted_group_takes_nothing_over() {
             generations: [("billing".to_owned(), generations)].into(),
             ..ctx()
         };
-        fired(&judge(&history, &ctx)).contains(&"double-ownership")
+        fired(&check_history(&history, &ctx)).contains(&"double-ownership")
     };
     assert_eq!([SimTime(0), history.ops[3].invoked].map(fails), [false, true]);
 }
@@ -406,7 +406,7 @@ fn an_account_may_stay_unopened_only_after_a_loss_in_its_partition() {
         let (producer, offsets) = (broker_types::ProducerId(1), Offset(6)..Offset(7));
         let lost = Lost::Marker { partition: partition(marker_in), producer, offsets };
         let ledger = Some(vec![LedgerEntry::instant(SimTime(7), Reason::LossBeyondBudget, lost)]);
-        fired(&judge(&story.history, &Context { conserved_total: Some(total), ledger, ..ctx() }))
+        fired(&check_history(&story.history, &Context { conserved_total: Some(total), ledger, ..ctx() }))
             .contains(&"conservation")
     };
     for has_sent in [true, false] {
@@ -428,7 +428,7 @@ fn a_late_empty_poll_does_not_extend_a_commit() {
             read(0, 0, 1, &[(0, 1)], false),
         );
         let story = commits(story, 5, 1).op(6, OK, assign(Classic, 2, &[0])).op(6, OK, late);
-        fired(&judge(&commits(story, 6, 2).history, &ctx())).contains(&"stale-commit")
+        fired(&check_history(&commits(story, 6, 2).history, &ctx())).contains(&"stale-commit")
     };
     assert_eq!([read(0, 0, 0, &[], false), read(0, 0, 1, &[(0, 1)], false)].map(fails), [false, true]);
 }
@@ -437,7 +437,7 @@ fn a_late_empty_poll_does_not_extend_a_commit() {
 fn a_group_may_skip_deleted_records_although_no_poll_saw_the_log_start() {
     let fails = |(requested, reached)| {
         let [deleted_below, log_starts] = [requested, reached].map(|at| [(partition(0), Offset(at))].into());
-        fired(&judge(&delivered(0, 2).history, &Context { deleted_below, log_starts, ..ctx() }))
+        fired(&check_history(&delivered(0, 2).history, &Context { deleted_below, log_starts, ..ctx() }))
             .contains(&"group-delivery")
     };
     assert_eq!([(2, 2), (2, 1), (1, 2)].map(fails), [false, true, true]);
@@ -453,7 +453,7 @@ fn an_old_generation_may_commit_only_after_a_loss_of_its_group() {
     let fails = |late| {
         let (lost, at) = (Lost::GroupState { group: "billing".to_owned() }, story.history.ops[3].returned.unwrap());
         let ledger = Some(vec![LedgerEntry::instant(SimTime(at.0 + late), Reason::LossBeyondBudget, lost)]);
-        fired(&judge(&story.history, &Context { ledger, ..ctx() })).contains(&"stale-commit")
+        fired(&check_history(&story.history, &Context { ledger, ..ctx() })).contains(&"stale-commit")
     };
     assert_eq!([0, 1].map(fails), [false, true]);
 }
@@ -468,7 +468,7 @@ fn a_member_of_a_recreated_group_can_get_its_old_generation_again() {
         );
         let revoke = Revoke { group: "billing".to_owned(), partitions: vec![partition(0)] };
         let story = if has_revoked { story.op(5, OK, OpKind::Revoke(revoke)) } else { story };
-        fired(&judge(&story.op(5, OK, assign(Classic, 1, &[0])).op(5, OK, commit(1, 0)).history, &ctx()))
+        fired(&check_history(&story.op(5, OK, assign(Classic, 1, &[0])).op(5, OK, commit(1, 0)).history, &ctx()))
             .contains(&"double-ownership")
     };
     assert_eq!([true, false].map(fails), [false, true]);
@@ -481,7 +481,8 @@ fn a_late_assignment_can_be_from_before_its_group_was_deleted() {
     let fails = |reported| {
         let deleted_groups = vec![("billing".to_owned(), SimTime(2))];
         let generations = [("billing".to_owned(), vec![(SimTime(reported), 1)])].into();
-        fired(&judge(&story.history, &Context { deleted_groups, generations, ..ctx() })).contains(&"double-ownership")
+        fired(&check_history(&story.history, &Context { deleted_groups, generations, ..ctx() }))
+            .contains(&"double-ownership")
     };
     assert_eq!([1, 3].map(fails), [false, true]);
 }
@@ -494,7 +495,8 @@ fn an_assignment_of_a_generation_that_a_deleted_group_had_counts_once_its_sessio
         let story = committers.iter().fold(story, |story, session| story.op(*session, OK, commit(1, 0)));
         let deleted_groups = vec![("billing".to_owned(), SimTime(2))];
         let generations = [("billing".to_owned(), vec![(SimTime(1), 1), (SimTime(3), 1)])].into();
-        fired(&judge(&story.history, &Context { deleted_groups, generations, ..ctx() })).contains(&"double-ownership")
+        fired(&check_history(&story.history, &Context { deleted_groups, generations, ..ctx() }))
+            .contains(&"double-ownership")
     };
     assert_eq!([fails(&[5]), fails(&[6, 5])], [false, true]);
 }
@@ -506,7 +508,7 @@ fn a_former_owner_may_not_commit_while_it_learns_of_its_loss() {
     let mut history = story.op(5, OK, assign(Classic, 3, &[])).op(5, OK, commit(3, 0)).history;
     let [.., loss, commit] = &mut history.ops[..] else { unreachable!() };
     commit.invoked = loss.invoked;
-    assert!(fired(&judge(&history, &ctx())).contains(&"double-ownership"));
+    assert!(fired(&check_history(&history, &ctx())).contains(&"double-ownership"));
 }
 
 #[test]
@@ -520,7 +522,7 @@ fn a_consumer_may_go_back_to_a_lost_record_that_a_follower_still_had() {
         let lost = Lost::Records { partition: partition(0), offsets: Offset(0)..Offset(1), leader: NodeId(2) };
         let loss = LedgerEntry::instant(SimTime(lost_at), Reason::LossBeyondBudget, lost);
         let ledger = Some(vec![LedgerEntry { since: SimTime(0), until: SimTime(1), ..loss }]);
-        fired(&judge(&story.history, &Context { ledger, ..ctx() })).contains(&"nonmonotonic-poll")
+        fired(&check_history(&story.history, &Context { ledger, ..ctx() })).contains(&"nonmonotonic-poll")
     };
     assert_eq!([fails(true, u64::MAX), fails(false, u64::MAX), fails(true, 1)], [false, true, true]);
 }
@@ -533,7 +535,7 @@ fn with_a_ledger_a_record_may_be_missing_only_where_a_replica_has_cleaned() {
             Story::new().op(1, OK, keyed(1, 0)).op(1, OK, keyed(2, 1)).op(9, OK, read(2, 0, 2, &[(1, 2)], true));
         let cleaned_below = [(partition(2), Offset(cleaned))].into();
         let ctx = Context { cleaned_below, ledger: Some(Vec::new()), conserved_total: None, ..ctx() };
-        fired(&judge(&story.history, &ctx)).contains(&"lost-write")
+        fired(&check_history(&story.history, &ctx)).contains(&"lost-write")
     };
     assert_eq!([0, 2].map(fails), [true, false]);
 }

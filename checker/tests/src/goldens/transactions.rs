@@ -26,7 +26,7 @@ fn transaction(commit: bool, came: Outcome, there: &[(i64, u64)]) -> History {
 }
 
 fn refused(history: &History, ctx: &Context) -> Vec<String> {
-    fired(&judge(history, ctx)).into_iter().map(str::to_owned).collect()
+    fired(&check_history(history, ctx)).into_iter().map(str::to_owned).collect()
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn an_end_txn_for_another_transaction_is_found_and_allowed_before_transaction_ve
         ("torn-transaction", transaction(true, OK, &[(1, 2)])),
     ] {
         assert!(refused(&history, &plain()).contains(&check.to_owned()), "{check}: {:?}", refused(&history, &plain()));
-        let results = judge(&history, &old);
+        let results = check_history(&history, &old);
         let result = results.iter().find(|result| result.id == check).expect("every check tells");
         assert!(result.allowed.contains_key("known:KAFKA-17754"), "{check}: {}", evidence(&results));
     }

@@ -286,7 +286,7 @@ fn a_search_beyond_its_budget_is_unknown_and_no_pass() {
 fn a_counterexample_is_described_and_drawn() {
     let evidence = |lines: &[&str]| {
         let text = lines.join("\n");
-        let judged = super::judge_text(&text, None, Level::default()).expect("a history");
+        let judged = super::check_recorded_history(&text, None, Level::default()).expect("a history");
         judged.checks[0]
             .violations
             .iter()

@@ -1,4 +1,4 @@
-use super::{Judged, judge_text};
+use super::{Judged, check_recorded_history};
 use checker_histories::{CheckOutcome, Level, Model, Verdict};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -50,7 +50,8 @@ fn in_turn(txns: &[Txn<'_>]) -> String {
 }
 
 fn judged(text: &str, level: &str) -> Judged {
-    judge_text(text, None, level.parse().expect("a level")).unwrap_or_else(|error| panic!("{error}\n{text}"))
+    check_recorded_history(text, None, level.parse().expect("a level"))
+        .unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
 /// The anomalies found that the level forbids, and the weakest levels they violate.
@@ -259,7 +260,9 @@ fn nothing_read_proves_nothing() {
 
 #[test]
 fn invalid_transactions_are_reported_with_their_line() {
-    let refused = |text: &str| judge_text(text, Some(Model::ListAppend), Level::default()).map(|_| ()).expect_err(text);
+    let refused = |text: &str| {
+        check_recorded_history(text, Some(Model::ListAppend), Level::default()).map(|_| ()).expect_err(text)
+    };
     let texts = [
         in_turn(&[(0, "ok", "append x 1"), (0, "ok", "append x 1")]),
         "{:process 0, :type :invoke, :f :txn, :value [[:append 1 1] [:w 1 2]]}".to_owned(),
@@ -275,7 +278,7 @@ fn invalid_transactions_are_reported_with_their_line() {
 #[test]
 fn a_wrong_step_in_a_log_is_refused_with_its_line() {
     let log = "INFO  jepsen.util - 0\t:invoke\t:txn\t[[:r 1 nil]]\nINFO  jepsen.util - 0\t:ok\t:txn\t[[:r 1 7]]\n";
-    let error = judge_text(log, None, Level::default()).map(|_| ()).expect_err(log);
+    let error = check_recorded_history(log, None, Level::default()).map(|_| ()).expect_err(log);
     assert_eq!(error, "line 2: a read returns a vector or nil, not `7`");
 }
 

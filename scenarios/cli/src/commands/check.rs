@@ -5,7 +5,7 @@ mod input;
 use super::color;
 use super::recorded::{PAGE, RESULTS, folder_of};
 use crate::cli::{CheckArgs, Common, Format};
-use checker::{Conventions, Judged, Model, Options, Requirements, Verdict, judge_text};
+use checker::{CheckedHistory, Conventions, Model, Options, Requirements, Verdict, check_recorded_history};
 use reports::Checked;
 use scenarios_file::Bytes;
 use std::io::Write;
@@ -43,8 +43,8 @@ pub(super) fn check(args: &CheckArgs, common: &Common) -> ExitCode {
 }
 
 /// Judges a history. For the folder of a run, adds the results that its history cannot repeat.
-fn judge(path: &Path, options: &Options, limit: Bytes) -> Result<Judged, String> {
-    let mut judged = judge_text(&input::history(path, limit)?, options)?;
+fn judge(path: &Path, options: &Options, limit: Bytes) -> Result<CheckedHistory, String> {
+    let mut judged = check_recorded_history(&input::history(path, limit)?, options)?;
     let results = path.join(RESULTS);
     if results.exists() && options.model.is_none_or(|model| model == Model::Kafka) {
         let json = input::text(&results, limit);

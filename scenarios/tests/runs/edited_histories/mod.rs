@@ -29,7 +29,7 @@ impl Recording {
     }
 
     fn results(&self) -> Vec<CheckResult> {
-        checker::history_checks(&self.history, &self.context)
+        checker::check_history(&self.history, &self.context)
     }
 
     fn is_rejected(&self) -> bool {
