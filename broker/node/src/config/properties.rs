@@ -1,4 +1,7 @@
 //! The syntax of `java.util.Properties`.
+//!
+//! The crate `java-properties` 2.0 differs from Java on valid files: it refuses surrogate pairs and comments such as
+//! `# C:\users`, and silently drops a last line that ends in a backslash.
 
 use super::ConfigError;
 use broker_types::lean::LeanCollect;
@@ -23,12 +26,9 @@ pub fn key_of_variable(name: &str) -> Option<String> {
     (!is_for_java && name != "VERSION").then_some(key)
 }
 
-/// Parses the bytes of a properties file: as UTF-8 if they are valid, and otherwise as Latin-1.
+/// Parses the bytes of a properties file, which may be in UTF-8, UTF-16 or Latin-1.
 pub fn decode_properties(bytes: &[u8]) -> Result<BTreeMap<String, String>, ConfigError> {
-    if bytes.contains(&0) {
-        return Err(ConfigError::new("encoding", "the file is binary or UTF-16; save it as UTF-8 or Latin-1"));
-    }
-    let text = String::from_utf8(bytes.to_vec()).unwrap_or_else(|_| bytes.iter().copied().map(char::from).collect());
+    let text = user_text::decode_or_latin1(bytes).map_err(|error| ConfigError::new("encoding", error.to_string()))?;
     if let Some(line) = logical_lines(&text).iter().find(|line| unescape(line).is_none()) {
         return Err(ConfigError::new(
             super::shown_key(split(line).0, split(line).1),
@@ -50,7 +50,7 @@ pub fn decode_properties(bytes: &[u8]) -> Result<BTreeMap<String, String>, Confi
 fn logical_lines(text: &str) -> Vec<String> {
     let mut lines = Vec::new();
     let mut open = String::new();
-    for line in text.trim_start_matches('\u{feff}').replace("\r\n", "\n").split(['\n', '\r']).chain([""]) {
+    for line in text.replace("\r\n", "\n").split(['\n', '\r']).chain([""]) {
         let line = line.trim_start_matches(BLANK);
         if open.is_empty() && (line.is_empty() || line.starts_with(['#', '!'])) {
             continue;

@@ -96,11 +96,13 @@ fn files_have_the_syntax_of_java() {
         (b"a=b\\\\\n!c", "a", "b\\"),
         (b"a=b\\\r\n  #c\\", "a", "b#c"),
         (b"a", "a", ""),
+        (b"# C:\\users\na=b", "a", "b"),
+        (b"\xff\xfea\0=\0\xfc\0\r\0\n\0", "a", "\u{fc}"),
     ] {
         assert_eq!(decode_properties(file), Ok([(key.to_owned(), value.to_owned())].into()));
     }
     assert_eq!(decode_properties(br"log.dirs=C:\users").unwrap_err().key, "log.dirs");
-    assert!(decode_properties(b"\xff\xfea\0").unwrap_err().problem.contains("UTF-16"));
+    assert!(decode_properties(b"a\0=\0").unwrap_err().problem.contains("UTF-16"));
 }
 
 #[test]
