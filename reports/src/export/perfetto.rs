@@ -9,6 +9,7 @@ use broker_types::lean::LeanMap;
 use broker_types::observation::{BecameLeader, HighWatermark, ReplicaRole};
 use broker_types::{NodeId, Observation, TopicIdPartition};
 use checker::{OpKind, Outcome};
+use prost::Message;
 use std::time::Duration;
 
 /// Faster requests are only part of the counters.
@@ -20,32 +21,32 @@ pub fn perfetto(report: &RunReport) -> Vec<u8> {
     let timeline = &report.timeline;
     let end =
         Duration::from_millis(report.simulated_ms).max(timeline.observed.last().map_or(Duration::ZERO, |one| one.at));
-    let mut trace = Trace::default();
-    faults(&mut trace, timeline, end);
-    nodes(&mut trace, timeline, end);
-    logs(&mut trace, timeline);
-    slow_requests(&mut trace, timeline, end);
-    let violations = trace.track("violations", None, false);
+    let mut writer = Writer::default();
+    faults(&mut writer, timeline, end);
+    nodes(&mut writer, timeline, end);
+    logs(&mut writer, timeline);
+    slow_requests(&mut writer, timeline, end);
+    let violations = writer.track("violations", None, false);
     for violation in &report.violations {
         if let Some(at) = violation.at_ns {
-            trace.event(Duration::from_nanos(at), violations, Kind::Instant(&violation.check));
+            writer.event(Duration::from_nanos(at), violations, Kind::Instant(&violation.check));
         }
     }
-    trace.bytes
+    writer.trace.encode_to_vec()
 }
 
-fn faults(trace: &mut Trace, timeline: &Timeline, end: Duration) {
-    let parent = trace.track("faults", None, false);
+fn faults(writer: &mut Writer, timeline: &Timeline, end: Duration) {
+    let parent = writer.track("faults", None, false);
     for fault in &timeline.faults {
         // Faults overlap, and the slices of one track must not.
-        let track = trace.track(&fault.kind, Some(parent), false);
-        trace.slice(fault.from, fault.to.unwrap_or(end), track, &phrase(fault, timeline));
+        let track = writer.track(&fault.kind, Some(parent), false);
+        writer.slice(fault.from, fault.to.unwrap_or(end), track, &phrase(fault, timeline));
     }
 }
 
-fn nodes(trace: &mut Trace, timeline: &Timeline, end: Duration) {
+fn nodes(writer: &mut Writer, timeline: &Timeline, end: Duration) {
     let tracks: LeanMap<NodeId, u64> =
-        timeline.nodes.iter().map(|(node, name)| (*node, trace.track(name, None, false))).collect();
+        timeline.nodes.iter().map(|(node, name)| (*node, writer.track(name, None, false))).collect();
     let mut started: LeanMap<NodeId, Duration> = LeanMap::new();
     let mut runs = Vec::new();
     for change in &timeline.processes {
@@ -58,7 +59,7 @@ fn nodes(trace: &mut Trace, timeline: &Timeline, end: Duration) {
     runs.extend(started.into_iter().map(|(node, from)| (node, from, end)));
     for (node, from, to) in runs {
         if let Some(track) = tracks.get(&node) {
-            trace.slice(from, to, *track, "running");
+            writer.slice(from, to, *track, "running");
         }
     }
     // Who leads each partition, since when, and in which epoch.
@@ -77,13 +78,13 @@ fn nodes(trace: &mut Trace, timeline: &Timeline, end: Duration) {
         let parent = tracks.get(&node).copied();
         let track = *below
             .entry((node, partition))
-            .or_insert_with(|| trace.track(&timeline.partition_name(partition), parent, false));
-        trace.slice(from, to, track, &name);
+            .or_insert_with(|| writer.track(&timeline.partition_name(partition), parent, false));
+        writer.slice(from, to, track, &name);
     }
 }
 
 /// The log end and the high watermark of each leader.
-fn logs(trace: &mut Trace, timeline: &Timeline) {
+fn logs(writer: &mut Writer, timeline: &Timeline) {
     let mut counters: LeanMap<TopicIdPartition, [u64; 2]> = LeanMap::new();
     for one in &timeline.observed {
         let Observation::HighWatermark(HighWatermark { partition, high_watermark, log_end, role, .. }) = &one.fact
@@ -95,15 +96,15 @@ fn logs(trace: &mut Trace, timeline: &Timeline) {
         }
         let name = timeline.partition_name(*partition);
         let [end, watermark] = *counters.entry(*partition).or_insert_with(|| {
-            ["log end", "high watermark"].map(|what| trace.track(&format!("{name} {what}"), None, true))
+            ["log end", "high watermark"].map(|what| writer.track(&format!("{name} {what}"), None, true))
         });
-        trace.event(one.at, end, Kind::Counter(log_end.0));
-        trace.event(one.at, watermark, Kind::Counter(high_watermark.0));
+        writer.event(one.at, end, Kind::Counter(log_end.0));
+        writer.event(one.at, watermark, Kind::Counter(high_watermark.0));
     }
 }
 
-fn slow_requests(trace: &mut Trace, timeline: &Timeline, end: Duration) {
-    let parent = trace.track("slow requests of clients", None, false);
+fn slow_requests(writer: &mut Writer, timeline: &Timeline, end: Duration) {
+    let parent = writer.track("slow requests of clients", None, false);
     // A track for each number of requests that go on at the same time, and when its last one ended.
     let mut lanes: Vec<(u64, Duration)> = Vec::new();
     for op in &timeline.history.ops {
@@ -114,7 +115,7 @@ fn slow_requests(trace: &mut Trace, timeline: &Timeline, end: Duration) {
         }
         let free = lanes.iter().position(|(_, busy_until)| *busy_until <= from);
         let lane = free.unwrap_or_else(|| {
-            lanes.push((trace.track("requests", Some(parent), false), Duration::ZERO));
+            lanes.push((writer.track("requests", Some(parent), false), Duration::ZERO));
             lanes.len() - 1
         });
         lanes[lane].1 = to;
@@ -131,7 +132,7 @@ fn slow_requests(trace: &mut Trace, timeline: &Timeline, end: Duration) {
             OpKind::InitProducer(_) => "init producer".to_owned(),
             _ => "request".to_owned(),
         };
-        trace.slice(from, to, lanes[lane].0, &format!("{what}{outcome}"));
+        writer.slice(from, to, lanes[lane].0, &format!("{what}{outcome}"));
     }
 }
 
@@ -142,29 +143,65 @@ enum Kind<'a> {
     Counter(i64),
 }
 
-/// The packets of a trace.
-#[derive(Default)]
+/// This message and the following ones have the names and field numbers of Perfetto's `trace.proto`.
+#[derive(Message)]
 struct Trace {
-    bytes: Vec<u8>,
+    #[prost(message, repeated, tag = "1")]
+    packets: Vec<TracePacket>,
+}
+
+#[derive(Message)]
+struct TracePacket {
+    #[prost(uint64, optional, tag = "8")]
+    timestamp: Option<u64>,
+    /// Identifies the writer of the packet. We have only one.
+    #[prost(uint32, required, tag = "10")]
+    trusted_packet_sequence_id: u32,
+    #[prost(message, optional, tag = "11")]
+    track_event: Option<TrackEvent>,
+    #[prost(message, optional, tag = "60")]
+    track_descriptor: Option<TrackDescriptor>,
+}
+
+#[derive(Message)]
+struct TrackDescriptor {
+    #[prost(uint64, required, tag = "1")]
+    uuid: u64,
+    #[prost(string, required, tag = "2")]
+    name: String,
+    #[prost(uint64, optional, tag = "5")]
+    parent_uuid: Option<u64>,
+    /// An empty message, which is present if the track is a counter.
+    #[prost(message, optional, tag = "8")]
+    counter: Option<()>,
+}
+
+#[derive(Message)]
+struct TrackEvent {
+    #[prost(int32, required, tag = "9")]
+    event_type: i32,
+    #[prost(uint64, required, tag = "11")]
+    track_uuid: u64,
+    #[prost(string, tag = "23")]
+    name: String,
+    #[prost(int64, optional, tag = "30")]
+    counter_value: Option<i64>,
+}
+
+/// Builds a trace.
+#[derive(Default)]
+struct Writer {
+    trace: Trace,
     tracks: u64,
 }
 
-impl Trace {
+impl Writer {
     /// Describes a track and returns its id.
-    fn track(&mut self, name: &str, parent: Option<u64>, is_counter: bool) -> u64 {
+    fn track(&mut self, name: &str, parent_uuid: Option<u64>, is_counter: bool) -> u64 {
         self.tracks += 1;
-        let mut track = Message::default();
-        track.number(1, self.tracks);
-        track.text(2, name);
-        if let Some(parent) = parent {
-            track.number(5, parent);
-        }
-        if is_counter {
-            track.bytes(8, &[]);
-        }
-        let mut packet = Message::default();
-        packet.bytes(60, &track.0);
-        self.packet(packet);
+        let counter = is_counter.then_some(());
+        let track = TrackDescriptor { uuid: self.tracks, name: name.to_owned(), parent_uuid, counter };
+        self.packet(TracePacket { track_descriptor: Some(track), ..TracePacket::default() });
         self.tracks
     }
 
@@ -173,63 +210,20 @@ impl Trace {
         self.event(to.max(from), track, Kind::End);
     }
 
-    fn event(&mut self, at: Duration, track: u64, kind: Kind<'_>) {
-        let mut event = Message::default();
-        let (number, name) = match &kind {
-            Kind::Begin(name) => (1, *name),
-            Kind::End => (2, ""),
-            Kind::Instant(name) => (3, *name),
-            Kind::Counter(_) => (4, ""),
+    fn event(&mut self, at: Duration, track_uuid: u64, kind: Kind<'_>) {
+        let (event_type, name, counter_value) = match kind {
+            Kind::Begin(name) => (1, name, None),
+            Kind::End => (2, "", None),
+            Kind::Instant(name) => (3, name, None),
+            Kind::Counter(value) => (4, "", Some(value)),
         };
-        event.number(9, number);
-        event.number(11, track);
-        if !name.is_empty() {
-            event.text(23, name);
-        }
-        if let Kind::Counter(value) = kind {
-            event.number(30, value.cast_unsigned());
-        }
-        let mut packet = Message::default();
-        packet.number(8, u64::try_from(at.as_nanos()).unwrap_or(u64::MAX));
-        packet.bytes(11, &event.0);
-        self.packet(packet);
+        let event = TrackEvent { event_type, track_uuid, name: name.to_owned(), counter_value };
+        let timestamp = Some(u64::try_from(at.as_nanos()).unwrap_or(u64::MAX));
+        self.packet(TracePacket { timestamp, track_event: Some(event), ..TracePacket::default() });
     }
 
-    fn packet(&mut self, mut packet: Message) {
-        // All packets are from one writer.
-        packet.number(10, 1);
-        let mut trace = Message(std::mem::take(&mut self.bytes));
-        trace.bytes(1, &packet.0);
-        self.bytes = trace.0;
-    }
-}
-
-/// A protobuf message.
-#[derive(Default)]
-struct Message(Vec<u8>);
-
-impl Message {
-    fn number(&mut self, field: u64, value: u64) {
-        self.varint(field << 3);
-        self.varint(value);
-    }
-
-    fn text(&mut self, field: u64, text: &str) {
-        self.bytes(field, text.as_bytes());
-    }
-
-    fn bytes(&mut self, field: u64, bytes: &[u8]) {
-        self.varint(field << 3 | 2);
-        self.varint(bytes.len() as u64);
-        self.0.extend_from_slice(bytes);
-    }
-
-    fn varint(&mut self, mut value: u64) {
-        while value >= 0x80 {
-            self.0.push((value & 0x7f) as u8 | 0x80);
-            value >>= 7;
-        }
-        self.0.push(value as u8);
+    fn packet(&mut self, packet: TracePacket) {
+        self.trace.packets.push(TracePacket { trusted_packet_sequence_id: 1, ..packet });
     }
 }
 
@@ -264,11 +258,12 @@ mod tests {
 
     #[test]
     fn every_slice_has_an_end_on_its_track() {
-        let mut trace = Trace::default();
-        let node = trace.track("broker-1", None, false);
-        let below = trace.track("orders-0", Some(node), false);
-        trace.slice(Duration::from_secs(1), Duration::from_secs(300), below, "leads orders-0, epoch 3");
-        let packets: Vec<_> = fields(&trace.bytes).into_iter().map(|(_, _, packet)| fields(packet)).collect();
+        let mut writer = Writer::default();
+        let node = writer.track("broker-1", None, false);
+        let below = writer.track("orders-0", Some(node), false);
+        writer.slice(Duration::from_secs(1), Duration::from_secs(300), below, "leads orders-0, epoch 3");
+        let bytes = writer.trace.encode_to_vec();
+        let packets: Vec<_> = fields(&bytes).into_iter().map(|(_, _, packet)| fields(packet)).collect();
         assert_eq!(packets.len(), 4);
         let event = |packet: &Vec<(u64, u64, &[u8])>| {
             let at = packet.iter().find(|(number, ..)| *number == 8).expect("a time").1;
