@@ -2,7 +2,7 @@
 
 use crate::text::seconds;
 use broker_types::Offset;
-use broker_types::lean::LeanSort;
+use rangemap::RangeSet;
 use std::time::Duration;
 
 /// A client needs up to this long to notice that what it has waited for works again.
@@ -38,26 +38,20 @@ pub(super) fn overlap(one: Span, other: Span) -> Option<Span> {
     Some((one.0.max(other.0), one.1.min(other.1))).filter(|(from, to)| from < to)
 }
 
+/// The times that these spans cover, including both ends of each. `(time, false)` is just before that time and
+/// `(time, true)` just after it, so that a span without length, such as an instant fault, is not an empty range.
+fn union(spans: Vec<Span>) -> RangeSet<(Duration, bool)> {
+    spans.into_iter().map(|(from, to)| (from, false)..(to.max(from), true)).collect()
+}
+
 /// The same times in order, without spans that touch.
-pub(super) fn joined(mut spans: Vec<Span>) -> Vec<Span> {
-    spans.lean_sort();
-    spans.dedup_by(|next, last| {
-        let touches = next.0 <= last.1;
-        last.1 = if touches { last.1.max(next.1) } else { last.1 };
-        touches
-    });
-    spans
+pub(super) fn joined(spans: Vec<Span>) -> Vec<Span> {
+    union(spans).iter().map(|range| (range.start.0, range.end.0)).collect()
 }
 
 /// The parts of `window` that none of the spans covers.
-pub(super) fn gaps(spans: Vec<Span>, window: Span) -> Vec<Span> {
-    let mut gaps = Vec::new();
-    let mut from = window.0;
-    for covered in joined(spans).into_iter().chain([(window.1, window.1)]) {
-        gaps.extend(overlap((from, covered.0), window));
-        from = from.max(covered.1);
-    }
-    gaps
+pub(super) fn gaps(spans: Vec<Span>, (from, to): Span) -> Vec<Span> {
+    union(spans).gaps(&((from, true)..(to, false))).map(|gap| (gap.start.0, gap.end.0)).collect()
 }
 
 /// How much of `window` these disjoint spans cover, with their ends rounded as reports show them.
@@ -84,5 +78,29 @@ impl Advances {
     /// When it first was beyond this offset.
     pub(super) fn passed(&self, offset: Offset) -> Option<u64> {
         self.0.get(self.0.partition_point(|(_, position)| *position <= offset)).map(|(at, _)| *at)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn spans(seconds: &[(u64, u64)]) -> Vec<Span> {
+        seconds.iter().map(|(from, to)| (Duration::from_secs(*from), Duration::from_secs(*to))).collect()
+    }
+
+    #[test]
+    fn spans_that_touch_are_joined_and_instants_stay() {
+        assert_eq!(joined(spans(&[(7, 7), (2, 4), (1, 2), (3, 3), (4, 4)])), spans(&[(1, 4), (7, 7)]));
+    }
+
+    #[test]
+    fn gaps_lie_within_the_window_and_end_at_instants() {
+        let covered = spans(&[(0, 2), (5, 5), (7, 8), (12, 13)]);
+        let in_window = |from, to| gaps(covered.clone(), spans(&[(from, to)])[0]);
+        assert_eq!(in_window(1, 10), spans(&[(2, 5), (5, 7), (8, 10)]));
+        assert_eq!(in_window(2, 5), spans(&[(2, 5)]));
+        assert_eq!(in_window(3, 3), []);
+        assert_eq!(in_window(4, 3), []);
     }
 }
