@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 /// The results of one scenario. The key counts its seeds, and 0 is the seed of the explained run.
 pub type Runs = BTreeMap<u64, Tried>;
 
+#[derive(Clone)]
 pub struct Tried {
     pub verdict: String,
     /// What failed first, if anything did.

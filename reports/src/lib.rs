@@ -22,6 +22,7 @@ pub mod glossary;
 mod groups;
 pub mod guests;
 mod harms;
+mod hex;
 pub mod hit;
 mod html;
 mod inline_code;
@@ -61,6 +62,7 @@ pub use cause::{
     failure, first_check, first_group, first_record, group_of, known_limit, life_in, life_of,
 };
 pub use checked::{Checked, check_json};
+pub use hex::{Fingerprint, Seed};
 pub use html::page;
 pub use json::run_json;
 pub use life::{Step, life};

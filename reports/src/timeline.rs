@@ -4,7 +4,8 @@ use crate::Traffic;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{CoordinatorKind, LeaderEpoch, NodeId, Observation, TopicId, TopicIdPartition};
 use checker::{Context, GroupGaps, History};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
+use serde_with::{As, Same, Seq};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -46,7 +47,7 @@ pub struct Timeline {
     /// The names of topics, deleted ones included.
     pub topics: BTreeMap<TopicId, String>,
     /// The partition that holds the state of each group and transactional id.
-    #[serde(serialize_with = "to_pairs", deserialize_with = "from_pairs")]
+    #[serde(with = "As::<Seq<(Same, Same)>>")]
     pub coordinated: BTreeMap<(CoordinatorKind, String), TopicIdPartition>,
     /// The rules of partitions, the names of clients, and the ledger of losses.
     pub context: Context,
@@ -108,17 +109,6 @@ pub struct Remark {
     pub text: String,
     /// The rule of Kafka behind it.
     pub why: String,
-}
-
-/// Writes a map as a list of pairs, because keys of JSON objects must be strings.
-fn to_pairs<S: Serializer>(map: &BTreeMap<impl Serialize, impl Serialize>, to: S) -> Result<S::Ok, S::Error> {
-    to.collect_seq(map)
-}
-
-fn from_pairs<'de, D: Deserializer<'de>, K: Deserialize<'de> + Ord, V: Deserialize<'de>>(
-    from: D,
-) -> Result<BTreeMap<K, V>, D::Error> {
-    Vec::<(K, V)>::deserialize(from).map(BTreeMap::from_iter)
 }
 
 /// One observation of a node.

@@ -6,7 +6,7 @@ use checker::{Context, LossKind, PartitionRules, Reason};
 macro_rules! cures {
     ($($cure:ident $text:literal;)*) => {
         /// A change that prevents or shortens an entry of an account.
-        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Serialize, serde::Deserialize)]
         #[non_exhaustive]
         pub enum Cure {
             $($cure,)*

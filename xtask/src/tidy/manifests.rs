@@ -65,8 +65,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "xxhash-rust",
         ],
     ),
-    ("checker", &["rangemap", "serde", "serde_json"]),
-    ("checker-histories", &["petgraph", "serde"]),
+    ("checker", &["rangemap", "serde", "serde_json", "serde_with", "user-text"]),
+    ("checker-histories", &["petgraph", "serde", "user-text"]),
 ];
 
 /// Dependencies that only some crates may use.
