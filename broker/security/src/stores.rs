@@ -37,8 +37,11 @@ pub(crate) async fn read(disk: &dyn Disk, store: &Store, key_password: Option<&S
              -destkeystore store.p12 -deststoretype PKCS12"
         ));
     }
-    let text = String::from_utf8_lossy(&bytes);
-    let contents = if text.contains("-----BEGIN ") { pem(&text, key_password) } else { pkcs12(&bytes, password) };
+    // OpenSSL writes the attributes before a PEM block in Latin-1.
+    let contents = match user_text::decode_or_latin1(&bytes) {
+        Ok(text) if text.contains("-----BEGIN ") => pem(&text, key_password),
+        _ => pkcs12(&bytes, password),
+    };
     contents.map_err(|problem| format!("{path:?}: {problem}"))
 }
 

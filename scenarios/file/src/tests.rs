@@ -136,7 +136,7 @@ fn an_empty_file_has_no_name() {
 
 #[test]
 fn a_file_that_is_not_text_is_an_ordinary_error() {
-    let errors = parse_bytes("noise.toml", b"name = \"t\"\n\xff\xfe\x00").unwrap_err();
+    let errors = parse_bytes("noise.toml", b"name = \"t\"\n\xff\xfe").unwrap_err();
     insta::assert_snapshot!(errors.render(false));
 }
 
@@ -286,8 +286,12 @@ fn a_file_is_checked_as_a_whole() {
     let path = folder.path().join("own.toml");
     std::fs::write(&path, new_template("own")).expect("written");
     assert_eq!(check(&path).unwrap_or_else(|errors| panic!("{errors}")).scenario.name, "own");
+    let utf16 =
+        format!("\u{feff}{}", new_template("own")).encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+    std::fs::write(&path, utf16).expect("written");
+    assert_eq!(check(&path).unwrap_or_else(|errors| panic!("{errors}")).text, new_template("own"));
     std::fs::write(&path, [0, 159, 146, 150]).expect("written");
-    assert!(check(&path).unwrap_err().to_string().contains("invalid UTF-8"));
+    assert!(check(&path).unwrap_err().to_string().contains("line 1 contains NUL bytes"));
     assert!(check(&folder.path().join("absent.toml")).unwrap_err().to_string().contains("cannot read the file"));
 }
 

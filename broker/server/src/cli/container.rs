@@ -99,11 +99,11 @@ fn read_secrets(found: &mut Properties) -> anyhow::Result<()> {
         }
         if let Some(name) = found.remove(&format!("ssl.{store}.credentials")) {
             // The name is left out, because it is easily mistaken for the password.
-            let password = properties::read_bytes(&Path::new(SECRETS).join(name)).ok();
+            let password = user_text::read(&Path::new(SECRETS).join(name), properties::MAX_BYTES as u64).ok();
             let password = password.with_context(|| {
-                format!("{}: expected the name of a readable file in {SECRETS}", variable("CREDENTIALS"))
+                format!("{}: expected the name of a readable text file in {SECRETS}", variable("CREDENTIALS"))
             })?;
-            found.insert(format!("ssl.{store}.password"), String::from_utf8_lossy(&password).trim().to_owned());
+            found.insert(format!("ssl.{store}.password"), password.trim().to_owned());
         }
     }
     Ok(())

@@ -5,7 +5,7 @@ mod providers;
 use anyhow::{Context, bail};
 use broker_server::{Config, decode_properties};
 use std::collections::BTreeMap;
-use std::io::Read;
+use std::fs::File;
 use std::path::Path;
 use std::sync::Once;
 
@@ -14,13 +14,10 @@ pub(super) type Properties = BTreeMap<String, String>;
 /// The limit for a file, and for the values of all variables together.
 pub(super) const MAX_BYTES: usize = 1 << 20;
 
+/// Reads a properties file without decoding it, because it may be in Latin-1.
 pub(super) fn read_bytes(file: &Path) -> anyhow::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let read = std::fs::File::open(file).and_then(|open| open.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes));
-    if read.with_context(|| format!("cannot read {}", file.display()))? > MAX_BYTES {
-        bail!("{} is larger than 1 MiB, the limit for a configuration file", file.display());
-    }
-    Ok(bytes)
+    let bytes = File::open(file).and_then(|open| user_text::read_bytes(open, MAX_BYTES as u64));
+    bytes.with_context(|| format!("cannot read {}", file.display()))
 }
 
 /// Reads a properties file and applies overrides.

@@ -182,7 +182,7 @@ fn format_names_what_to_change_and_formats_nothing() {
         ("controller.quorum.voters=1@a:1", "-s", "already lists the voters"),
         ("process.roles=\nzookeeper.connect=a:1", "", "for ZooKeeper mode"),
         ("config.providers=vault", "-s", "config.providers.vault.class: expected"),
-        (&large, "-s", "larger than 1 MiB"),
+        (&large, "-s", "larger than the limit of 1 MiB"),
     ] {
         let node = Node::new(more);
         refused(&mut node.with_file(&format!("format -t x {options}")), expected);

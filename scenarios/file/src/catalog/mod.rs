@@ -3,13 +3,12 @@
 pub(crate) mod release_suite;
 
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
-use super::read::{MAX_FILE_BYTES, parse, parse_bytes_for};
+use super::read::{MAX_FILE_BYTES, parse, parse_for, unreadable};
 use super::supported::check_supported_for;
 use crate::grammar::client_kind::ClientKind;
 use crate::grammar::scenario::Scenario;
 use crate::suggestions;
 use serde::Serialize;
-use std::io::Read;
 use std::path::Path;
 
 /// The path and the text of each file. Simple topics come first.
@@ -108,19 +107,9 @@ pub fn check(path: &Path) -> Result<Loaded, Diagnostics> {
 
 pub fn check_for(clients: ClientKind, path: &Path) -> Result<Loaded, Diagnostics> {
     let file = path.display().to_string();
-    let unreadable = |why: std::io::Error| {
-        Diagnostics::new(
-            &file,
-            "",
-            vec![Diagnostic::new(DiagnosticKind::Syntax, None, format!("cannot read the file: {why}"))],
-        )
-    };
-    let mut bytes = Vec::new();
-    // Stops one byte after the limit, because some devices never end.
-    let limit = u64::try_from(MAX_FILE_BYTES).unwrap_or(u64::MAX) + 1;
-    open(path).map_err(&unreadable)?.take(limit).read_to_end(&mut bytes).map_err(&unreadable)?;
-    let scenario = parse_bytes_for(clients, &file, &bytes)?;
-    let text = String::from_utf8_lossy(&bytes).into_owned();
+    let text = open(path).and_then(|open| user_text::read_from(open, MAX_FILE_BYTES as u64));
+    let text = text.map_err(|error| unreadable(&file, error))?;
+    let scenario = parse_for(clients, &file, &text)?;
     check_supported_for(clients, &file, &text, &scenario)?;
     Ok(Loaded { scenario, file, text })
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 /// # Errors
 /// Why these bytes are not a properties file.
 pub fn read_properties(bytes: &[u8]) -> Result<BTreeMap<String, String>, String> {
-    match other_format(String::from_utf8_lossy(bytes).trim_start_matches('\u{feff}')) {
+    match other_format(&user_text::decode_or_latin1(bytes).map_err(|error| error.to_string())?) {
         Some(format) => {
             Err(format!("it looks like {format}, and is not a properties file; write one KEY=VALUE in each line"))
         }

@@ -67,22 +67,15 @@ pub fn parse_for(clients: ClientKind, file: &str, text: &str) -> Result<Scenario
 ///
 /// # Errors
 ///
-/// As [`parse`]; also if the bytes are not UTF-8.
+/// As [`parse`]; also if the bytes are not text.
 pub fn parse_bytes(file: &str, bytes: &[u8]) -> Result<Scenario, Diagnostics> {
-    parse_bytes_for(ClientKind::Own, file, bytes)
+    parse(file, &user_text::decode(bytes).map_err(|error| unreadable(file, error))?)
 }
 
-pub(super) fn parse_bytes_for(clients: ClientKind, file: &str, bytes: &[u8]) -> Result<Scenario, Diagnostics> {
-    match std::str::from_utf8(bytes) {
-        Ok(text) => parse_for(clients, file, text),
-        Err(error) => {
-            let line = bytes[..error.valid_up_to()].iter().filter(|byte| **byte == b'\n').count() + 1;
-            let message = format!("invalid UTF-8 at byte {} (line {line})", error.valid_up_to());
-            let error =
-                Diagnostic::new(DiagnosticKind::Syntax, None, message).help("a scenario is a TOML file in UTF-8");
-            Err(Diagnostics::new(file, "", vec![error]))
-        }
-    }
+/// The error for a file that cannot be read as text. It has no position.
+pub(crate) fn unreadable(file: &str, why: impl std::fmt::Display) -> Diagnostics {
+    let error = Diagnostic::new(DiagnosticKind::Syntax, None, format!("cannot read the file: {why}"));
+    Diagnostics::new(file, "", vec![error])
 }
 
 impl FromStr for Scenario {

@@ -109,7 +109,7 @@ impl Provider<'_> {
                     return Ok(None);
                 }
                 self.check_path(&file)?;
-                Ok(Some(String::from_utf8_lossy(&super::read_bytes(&file)?).into_owned()))
+                Ok(Some(user_text::read(&file, super::MAX_BYTES as u64)?))
             }
         }
     }

@@ -118,7 +118,7 @@ impl<'a> Project<'a> {
             Err(error) => Err(format!("{file}: {error}")),
             Ok(bytes) => {
                 self.result.files.push(file.into());
-                let text = scenarios_file::compose::decode(&bytes);
+                let text = user_text::decode(&bytes).map_err(|why| format!("{file}: {why}"))?;
                 self.variables.read_file(&text).map_err(|why| format!("{file}: {why}"))
             }
         }

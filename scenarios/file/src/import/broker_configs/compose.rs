@@ -1,6 +1,5 @@
 //! The `KAFKA_*` variables of the services in a Compose file.
 
-pub use super::decode;
 use super::images::{Image, Maker};
 use super::{Found, Node, Properties, mounts, scalar, suggestions};
 use broker_node::KafkaKey;
@@ -24,7 +23,8 @@ struct Variable<'a> {
 /// # Errors
 /// Why the bytes are not such a file.
 pub fn document(bytes: &[u8]) -> Result<Value, String> {
-    let text = decode(bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\u{a0}', " ");
+    let text = user_text::decode(bytes).map_err(|error| error.to_string())?;
+    let text = text.replace("\r\n", "\n").replace('\u{a0}', " ");
     match <[Value; 1]>::try_from(super::yaml::documents(&text)?) {
         Ok([document]) if document["services"].is_object() || !document["include"].is_null() => Ok(document),
         _ => Err("expected one YAML document with the table `services`".to_owned()),

@@ -116,7 +116,8 @@ impl Found {
 
 /// Recognizes the format by the content.
 fn read(bytes: &[u8]) -> Result<Found, String> {
-    let text = decode(bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    let text = user_text::decode_or_latin1(bytes).map_err(|error| error.to_string())?;
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     // Text that was copied from a web page can have spaces that do not break.
     let text = text.replace('\u{a0}', " ");
     let found = match other_format(&text) {
@@ -140,17 +141,6 @@ fn read_yaml(text: &str) -> Result<Found, String> {
         return compose::read(&documents);
     }
     strimzi::read(&documents)
-}
-
-/// PowerShell saves the output of a command as UTF-16.
-#[must_use]
-pub fn decode(bytes: &[u8]) -> String {
-    let unit = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return String::from_utf8_lossy(bytes).into_owned(),
-    };
-    String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
 }
 
 /// A value as in server.properties. `None` if it is null or a table.
