@@ -157,7 +157,7 @@ fn catalog(baseline: &Baseline, every: u16, builds: &[Build], table: &mut Table)
     for turn in files.chunks(TURN) {
         let seeds = turn.len().to_string();
         for (build, seconds) in builds.iter().zip(&mut seconds) {
-            let mut args = vec!["explore", "--jobs", "1", "--seeds", &seeds];
+            let mut args = vec!["explore", "--jobs", "1", "--runs", &seeds];
             if build.has_flag("explore", "--no-shrink")? {
                 args.push("--no-shrink");
             }
@@ -186,7 +186,7 @@ fn swarm(draws: u32, builds: &[Build], table: &mut Table) -> Result<()> {
     let mut totals = vec![(0.0, 0.0); builds.len()];
     for (campaign, turn) in files.chunks(TURN).enumerate() {
         let (seeds, campaign) = (turn.len().to_string(), campaign.to_string());
-        let mut args = vec!["explore", "--jobs", "1", "--no-shrink", "--seeds", &seeds, "--campaign", &campaign];
+        let mut args = vec!["explore", "--jobs", "1", "--no-shrink", "--runs", &seeds, "--campaign", &campaign];
         args.extend(turn.iter().map(String::as_str));
         for (build, (seconds, passes)) in builds.iter().zip(&mut totals) {
             let run = build.run(&[], &args)?;
@@ -207,7 +207,7 @@ fn own_draws(builds: &[Build], table: &mut Table) -> Result<()> {
     }
     let (mut totals, seeds) = (vec![0.0; builds.len()], TURN.to_string());
     for campaign in (0..DRAWS as usize / TURN).map(|campaign| campaign.to_string()) {
-        let args = ["explore", "--swarm", "--jobs", "1", "--no-shrink", "--seeds", &seeds, "--campaign", &campaign];
+        let args = ["explore", "--swarm", "--jobs", "1", "--no-shrink", "--runs", &seeds, "--campaign", &campaign];
         for (build, seconds) in builds.iter().zip(&mut totals) {
             *seconds += build.run(&[], &args)?.cpu_seconds;
         }

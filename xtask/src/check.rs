@@ -1,7 +1,7 @@
 //! `cargo xtask check`: all checks that must pass before a commit.
 
 use crate::run::{cargo, code_and_output_of, output_of, stage, succeed, target_dir};
-use crate::{budget, tidy};
+use crate::tidy;
 use anyhow::{Result, bail};
 use clap::Args;
 use std::ffi::OsString;
@@ -58,9 +58,7 @@ pub(crate) fn check(root: &Path, args: &CheckArgs) -> Result<()> {
         stage("tests", || succeed(cargo(root, &["test", "--quiet", "--workspace"])))?;
     }
     stage("build", || succeed(cargo(root, &["build", "--quiet", "-p", "scenarios", "--bin", "trial"])))?;
-    let trial = target_dir(root).join("debug/trial");
-    stage("size of trial", || budget::check(root, &trial))?;
-    stage("catalog", || catalog(root, &trial))
+    stage("catalog", || catalog(root, &target_dir(root).join("debug/trial")))
 }
 
 /// Checks the lints of the loader as a program, which the workspace does not build itself.

@@ -127,7 +127,7 @@ fn explore(out: &Path, args: &CoverageArgs, seeds: u64, more: &[&str]) -> Result
     if seeds == 0 {
         return Ok(());
     }
-    run(out, args, &[&["explore", "--no-shrink", "--seeds", &seeds.to_string()], more].concat())
+    run(out, args, &[&["explore", "--no-shrink", "--runs", &seeds.to_string()], more].concat())
 }
 
 fn run(out: &Path, args: &CoverageArgs, words: &[&str]) -> Result<()> {

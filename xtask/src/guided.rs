@@ -79,7 +79,7 @@ pub(crate) fn instrumented(folder: &Path) -> Flags {
 fn explore(out: &Path, swarm: Option<&str>) -> Result<()> {
     let mut command = Command::new(out.join("trial"));
     command.current_dir(out).env("LLVM_PROFILE_FILE", out.join("raw/%p.profraw"));
-    command.args(["explore", "--no-shrink", "--campaign", "1", "--seeds", TRAINING_RUNS]).args(swarm);
+    command.args(["explore", "--no-shrink", "--campaign", "1", "--runs", TRAINING_RUNS]).args(swarm);
     let (code, _) = code_and_output_of(command)?;
     ensure!(matches!(code, 0 | 10 | 11), "`trial explore` ended with exit code {code}");
     Ok(())

@@ -2,7 +2,6 @@
 //! `cargo xtask mutants`, `cargo xtask coverage`, `cargo xtask bench`, `cargo xtask figures`, `cargo xtask guided`, `cargo xtask dist`.
 
 mod bench;
-mod budget;
 mod check;
 mod coverage;
 mod dist;

@@ -63,7 +63,7 @@ pub(crate) fn museum(root: &Path, args: &MuseumArgs) -> Result<()> {
     for &(id, scenario, check) in &bugs {
         let outcome = stage(&format!("{id} on {scenario}"), || {
             let (code, hunt) =
-                code_and_output_of(call(&["--quiet", "--format", "json", "bugs", "run", id, "--seeds", &seeds]))?;
+                code_and_output_of(call(&["--quiet", "--format", "json", "bugs", "run", id, "--runs", &seeds]))?;
             if code != VIOLATED {
                 bail!("{id} was not found in {seeds} seeds (exit code {code} instead of {VIOLATED})");
             }
@@ -80,7 +80,7 @@ pub(crate) fn museum(root: &Path, args: &MuseumArgs) -> Result<()> {
             return Ok(());
         }
         let runs = (clean_seeds * scenarios.len() as u64).to_string();
-        let words: Vec<&str> = ["--quiet", "explore", "--seeds", &runs].into_iter().chain(scenarios).collect();
+        let words: Vec<&str> = ["--quiet", "explore", "--runs", &runs].into_iter().chain(scenarios).collect();
         match code_and_output_of(call(&words))? {
             (0, _) => Ok(()),
             (code, output) => bail!("a scenario fails without a bug (exit code {code}): {output}"),
@@ -94,7 +94,7 @@ pub(crate) fn museum(root: &Path, args: &MuseumArgs) -> Result<()> {
 }
 
 fn passes_without_faults(mut trial: Command, id: &str, seeds: u64) -> Result<()> {
-    trial.args(["--quiet", "explore", "xtask/src/without-faults.toml", "--bug", id, "--seeds", &seeds.to_string()]);
+    trial.args(["--quiet", "explore", "xtask/src/without-faults.toml", "--bug", id, "--runs", &seeds.to_string()]);
     match code_and_output_of(trial)? {
         (0, _) => Ok(()),
         (code, output) => bail!("{id} fails a run without faults (exit code {code}): {output}"),

@@ -9,7 +9,6 @@ mod sites;
 #[cfg(test)]
 mod switch;
 
-use crate::bench::Baseline;
 use crate::run::{command, target_dir};
 use anyhow::{Context, Result, ensure};
 use campaign::{Campaign, Run, Search};
@@ -28,8 +27,6 @@ const CANDIDATES: usize = 120;
 const SLOWDOWN: u32 = 20;
 const SPARE_TIME: Duration = Duration::from_secs(20);
 const MAX_MEMORY: u64 = 8 << 30;
-/// The draws of this release are the unit of CPU time, so that a rate does not depend on the machine.
-const YARDSTICK: &str = "7e3fd76";
 
 #[derive(Args, Debug)]
 pub(crate) struct MutantsArgs {
@@ -39,12 +36,9 @@ pub(crate) struct MutantsArgs {
     /// The number of mutations
     #[arg(long, default_value_t = 60, value_parser = value_parser!(u8).range(1..=60))]
     count: u8,
-    /// Each mutation gets the CPU time of this many draws of the release 7e3fd76
-    #[arg(long, default_value_t = 300, value_parser = value_parser!(u16).range(1..))]
-    runs: u16,
-    /// Gives it this CPU time instead, so that the release is not built
-    #[arg(long, value_name = "N", conflicts_with = "runs", value_parser = value_parser!(u64).range(1..))]
-    cpu_seconds: Option<u64>,
+    /// The CPU time of the campaign that has to find each mutation
+    #[arg(long, value_name = "N", default_value_t = 400, value_parser = value_parser!(u64).range(1..))]
+    cpu_seconds: u64,
     /// Starts the search from a copy of this corpus. Default: an empty one
     #[arg(long, value_name = "DIR")]
     corpus: Option<PathBuf>,
@@ -184,10 +178,7 @@ pub(crate) fn mutants(root: &Path, args: &MutantsArgs) -> Result<()> {
     let count = chosen.len();
     chosen.extend(drawn.range(CANDIDATES..).map(|(number, _)| *number));
 
-    let cpu = match args.cpu_seconds {
-        Some(seconds) => Duration::from_secs(seconds),
-        None => Baseline::check_out(root, YARDSTICK)?.time_of_draws(args.runs, jobs)?,
-    };
+    let cpu = Duration::from_secs(args.cpu_seconds);
     eprintln!("==> a campaign of {} CPU-seconds without a mutation", cpu.as_secs());
     let search = Search { number: args.round, cpu, jobs, is_blind: args.blind, corpus: args.corpus.as_deref() };
     let campaign = Campaign::run(&runner.0, &folder.join("campaign"), &search)?;

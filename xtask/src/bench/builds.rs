@@ -62,13 +62,6 @@ impl Baseline {
         Build::new(&self.name, &binary, self)
     }
 
-    /// The CPU time that its swarm takes for this many draws.
-    pub(crate) fn time_of_draws(&self, draws: u16, jobs: usize) -> Result<std::time::Duration> {
-        super::require_time()?;
-        let args = ["explore", "--swarm", "--no-shrink", "--seeds", &draws.to_string(), "--jobs", &jobs.to_string()];
-        Ok(std::time::Duration::from_secs_f64(self.build()?.run(&[], &args)?.cpu_seconds))
-    }
-
     /// The files that `trial explore` runs by default, relative to the folder of the runs.
     pub(super) fn catalog(&self) -> Result<Vec<String>> {
         let listed = output_of(git(&self.source(), &["ls-files", ":(glob)scenarios/catalog/*/*.toml"]))?;
