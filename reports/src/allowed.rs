@@ -3,7 +3,7 @@
 use crate::CheckLine;
 use crate::account::{Account, Cure};
 use crate::text::{counted, moment, number};
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use checker::{CHECKS, CheckInfo, Context, LedgerEntry, Lost, Reason};
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ pub(crate) fn allowances(checks: &[CheckLine]) -> Vec<Allowance<'_>> {
         }
     }
     let mut all: Vec<_> = reasons.into_iter().map(|(reason, findings)| Allowance { reason, findings }).collect();
-    all.lean_sort_by_key(Allowance::harm);
+    all.sort_by_key(Allowance::harm);
     all
 }
 
@@ -151,7 +151,7 @@ impl Allowance<'_> {
         let mut others: Vec<(&str, u64)> =
             self.findings.iter().map(|(id, count)| (*id, *count)).filter(|(id, _)| !MISSING.contains(id)).collect();
         let order = || WORST.into_iter().chain(CHECKS.iter().map(|check| check.id));
-        others.lean_sort_by_key(|(id, _)| order().position(|other| other == *id));
+        others.sort_by_key(|(id, _)| order().position(|other| other == *id));
         let noun = if self.reason == Reason::AcksZero.name() { "record" } else { "acknowledged record" };
         let lost = (self.missing() > 0).then(|| format!("{} lost", counted(self.missing(), noun)));
         let named = others.iter().take(NAMED).map(|(id, count)| {
@@ -176,7 +176,7 @@ impl Allowance<'_> {
         let hangs = !self.removed_marker(context).is_empty();
         let more = if verbose { 0 } else { losses.len().saturating_sub(NAMED) };
         // The other losses follow from those of records.
-        losses.lean_sort_by_key(|entry| (entry.at, !matches!(entry.lost, Lost::Records { .. })));
+        losses.sort_by_key(|entry| (entry.at, !matches!(entry.lost, Lost::Records { .. })));
         losses.truncate(losses.len() - more);
         let sentence = |entry: &LedgerEntry| {
             format!("At {}, {}.", moment(Duration::from_nanos(entry.at.0)), entry.describe(context))

@@ -6,7 +6,6 @@ use crate::inline_code::with_code;
 use crate::kinds::Standing;
 use crate::text::{counted, number};
 use broker_types::Mark;
-use broker_types::lean::LeanSort;
 use checker::{CHECKS, CheckInfo};
 use maud::{Markup, html};
 use std::time::Duration;
@@ -128,7 +127,7 @@ pub(crate) fn guarantees(report: &CampaignReport) -> Vec<GuaranteeLine> {
         }
     };
     let mut lines: Vec<GuaranteeLine> = CHECKS.iter().map(line).collect();
-    lines.lean_sort_by_key(|line| (line.violated_runs == 0, line.runs > 0));
+    lines.sort_by_key(|line| (line.violated_runs == 0, line.runs > 0));
     lines
 }
 
@@ -168,7 +167,7 @@ fn faults(report: &CampaignReport, is_complete: bool) -> Markup {
 fn scenarios(report: &CampaignReport) -> Markup {
     let mean = |runs: &ScenarioRuns| runs.total / u32::try_from(runs.runs.max(1)).unwrap_or(u32::MAX);
     let mut all: Vec<(&String, &ScenarioRuns)> = report.scenarios.iter().collect();
-    all.lean_sort_by_key(|(_, runs)| std::cmp::Reverse(mean(runs)));
+    all.sort_by_key(|(_, runs)| std::cmp::Reverse(mean(runs)));
     html! {
         @for (name, runs) in all {
             tr {

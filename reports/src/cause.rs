@@ -8,7 +8,7 @@ use crate::story::{Concern, Replicas, is_general};
 use crate::text::{counted, moment};
 use crate::timeline::partition;
 use crate::{RunReport, Timeline, story};
-use broker_types::lean::{LeanSet, LeanSort};
+use broker_types::lean::LeanSet;
 use broker_types::{Offset, TopicIdPartition};
 use checker::{CHECKS, CheckInfo, Evidence, Lost, Reason, Subject, Violation};
 use std::time::Duration;
@@ -432,7 +432,7 @@ fn before(report: &RunReport, first: &Violation, concern: &Concern<'_>) -> Vec<L
     let events = [story::events(timeline, concern), concern.losses(), concern.transactions(end)];
     let events = events.into_iter().flatten().filter(|(at, _)| *at <= end);
     lines.extend(events.map(|(at, text)| Line { at: Some(at), text, note: String::new(), is_violation: false }));
-    lines.lean_sort_by_key(|line| line.at);
+    lines.sort_by_key(|line| line.at);
     lines.extend(line_of(first).filter(|_| !speaks_for_itself(first)));
     lines
 }

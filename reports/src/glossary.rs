@@ -41,7 +41,6 @@ pub fn terms() -> impl Iterator<Item = Term> {
 
 #[cfg(test)]
 mod tests {
-    use broker_types::lean::LeanSort;
 
     #[test]
     fn the_manual_has_this_glossary() {
@@ -51,7 +50,7 @@ mod tests {
                 format!("| {} | {}{aliases} | {} |\n", term.names, term.meaning, term.lesson.unwrap_or_default())
             })
             .collect();
-        rows.lean_sort_by_key(|row| row.to_lowercase());
+        rows.sort_by_key(|row| row.to_lowercase());
         let text = format!(
             "# Glossary\n\n<!-- Generated from reports/src/glossary.tsv. -->\n\n`trial explain WORD` prints these, and also knows \
              commands, checks, coverage points, faults, reasons for losses and error codes.\n\n\

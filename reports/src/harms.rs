@@ -2,7 +2,6 @@
 
 use crate::account::{Account, Entry, Kind};
 use crate::{RunReport, cause};
-use broker_types::lean::LeanSort;
 
 /// The harms that concern the verdict, the worst first. An exceeded limit comes before all else.
 pub(crate) fn of<'a>(report: &RunReport, account: &'a Account) -> Vec<&'a Entry> {
@@ -14,7 +13,7 @@ pub(crate) fn of<'a>(report: &RunReport, account: &'a Account) -> Vec<&'a Entry>
     };
 
     let mut harms: Vec<&Entry> = account.entries.iter().filter(is_shown).collect();
-    harms.lean_sort_by_key(|entry| !cause::exceeds_limit(report, entry));
+    harms.sort_by_key(|entry| !cause::exceeds_limit(report, entry));
     harms
 }
 

@@ -3,7 +3,7 @@
 use crate::fault::{merged, phrase};
 use crate::text::list;
 use crate::{Observed, Timeline};
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{Appended, RemoteSegmentChanged, RemoteState, ReplicaRole};
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, TopicIdPartition};
 use checker::{Acks, OpKind, Outcome, ValueId};
@@ -93,7 +93,7 @@ pub fn life(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) ->
     acks.for_each(|ack| life.acknowledged(ack));
     life.faults();
     // The sort is stable: of a fault and an event at the same time, the fault comes first.
-    life.steps.lean_sort_by_key(|step| (step.at, step.fault.is_none()));
+    life.steps.sort_by_key(|step| (step.at, step.fault.is_none()));
     life.steps
 }
 
@@ -109,7 +109,7 @@ fn acks(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) -> Vec
             acks.push(Ack { sent, at, acks: send.acks, value: send.value });
         }
     }
-    acks.lean_sort_by_key(|ack| ack.at);
+    acks.sort_by_key(|ack| ack.at);
     acks
 }
 

@@ -2,7 +2,7 @@
 
 use crate::CheckLine;
 use crate::text::{counted, number};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 
 /// A sentence names at most this many checks.
 const NAMED: usize = 3;
@@ -17,7 +17,7 @@ pub(crate) fn sentences(checks: &[CheckLine]) -> Vec<String> {
     }
     let sentence = |(reason, mut checks): (&str, Vec<(&CheckLine, u64)>)| {
         // A reader must not take the findings in these cases as explained, so their checks come first.
-        checks.lean_sort_by_key(|(check, cases)| (!check.allowed.contains_key(reason), u64::MAX - cases));
+        checks.sort_by_key(|(check, cases)| (!check.allowed.contains_key(reason), u64::MAX - cases));
         let cases = counted(checks.iter().map(|(_, cases)| cases).sum(), "case");
         let named: Vec<&str> = checks.iter().take(NAMED).map(|(check, _)| check.id.as_str()).collect();
         let more = match checks.len() - named.len() {

@@ -1,7 +1,7 @@
 //! How long partitions took no writes although producers had records for them.
 
 use crate::{Observed, Timeline};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::{Observation, TopicIdPartition};
 use checker::{OpKind, Outcome};
 use std::ops::Range;
@@ -125,9 +125,9 @@ pub(crate) fn longest(sends: Vec<Wait>, goes_on: &dyn Fn(u64, u64, bool) -> bool
 
 /// The longest outage, however short, followed by all other notable outages.
 fn all(mut sends: Vec<Wait>, goes_on: &dyn Fn(u64, u64, bool) -> bool) -> Vec<Outage> {
-    sends.lean_sort();
+    sends.sort();
     let mut acknowledged: Vec<u64> = sends.iter().filter(|send| send.2).map(|send| send.1).collect();
-    acknowledged.lean_sort();
+    acknowledged.sort();
 
     // The times in which some producer waited.
     sends.dedup_by(|next, last| {

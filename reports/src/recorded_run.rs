@@ -1,6 +1,5 @@
 //! Reads from the JSON of a run what its history cannot show: the checks of nodes and of the end state, and missing progress.
 
-use broker_types::lean::LeanSort;
 use checker::{AllowedFinding, CheckOutcome, CheckResult, CheckedHistory, Status, Subject, Verdict, Violation};
 use checker::{Requirement, RequirementKind, Requirements};
 use serde::Deserialize;
@@ -112,7 +111,7 @@ pub fn add_recorded_run(judged: &mut CheckedHistory, json: &str) -> Result<(), S
             ..CheckResult::new(&check.id)
         });
     }
-    judged.checks.lean_sort_by(|a, b| a.id.cmp(&b.id));
+    judged.checks.sort_by(|a, b| a.id.cmp(&b.id));
 
     // The checks have just been repeated, and a history has no scenario that could expect a verdict.
     let is_kept = |listed: &Requirement| {

@@ -2,7 +2,6 @@
 
 use crate::CheckLine;
 use crate::text::short_time;
-use broker_types::lean::LeanSort;
 use std::time::Duration;
 
 /// The checks that measure a recovery, each with what the cluster had to achieve.
@@ -31,7 +30,7 @@ pub(crate) fn summary(checks: &[CheckLine]) -> Option<String> {
         Some((check.longest_recovery?.took_ms, *name))
     };
     let mut all: Vec<(u64, &str)> = RECOVERIES.iter().filter_map(measured).collect();
-    all.lean_sort_by_key(|(took_ms, _)| std::cmp::Reverse(*took_ms));
+    all.sort_by_key(|(took_ms, _)| std::cmp::Reverse(*took_ms));
 
     let parts = all.iter().take(MOST_NAMED).map(|(took_ms, name)| format!("{name} after {}", time(*took_ms)));
     (!all.is_empty()).then(|| parts.collect::<Vec<_>>().join(", "))

@@ -17,7 +17,7 @@ pub(crate) use replicas::Replicas;
 use crate::fault::{is_operation, merged, phrase};
 use crate::text::{counted, list, moment, number, seconds};
 use crate::{Event, FaultLine, Outcomes, Timeline, What};
-use broker_types::lean::{LeanSet, LeanSort};
+use broker_types::lean::LeanSet;
 use broker_types::observation::{GroupChanged, GroupState};
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
 use std::cmp::Reverse;
@@ -99,9 +99,9 @@ pub(crate) fn short(timeline: &Timeline, max_lines: usize) -> Vec<(Option<Durati
 /// The most important lines, in order of time.
 fn kept(lines: &[Line], max_lines: usize) -> Vec<&Line> {
     let mut kept: Vec<usize> = (0..lines.len()).collect();
-    kept.lean_sort_by_key(|index| (lines[*index].importance, Reverse(lines[*index].weight)));
+    kept.sort_by_key(|index| (lines[*index].importance, Reverse(lines[*index].weight)));
     kept.truncate(max_lines);
-    kept.lean_sort();
+    kept.sort();
     kept.into_iter().map(|index| &lines[index]).collect()
 }
 
@@ -123,7 +123,7 @@ pub(crate) fn events(timeline: &Timeline, concern: &Concern<'_>) -> Vec<(Duratio
 /// The events in order of time. The controller records a fencing after the changes that follow from it.
 fn causes_first(timeline: &Timeline) -> Vec<&Event> {
     let mut events: Vec<&Event> = timeline.events.iter().collect();
-    events.lean_sort_by_key(|event| (event.at, !is_fencing(event)));
+    events.sort_by_key(|event| (event.at, !is_fencing(event)));
     events
 }
 
@@ -157,7 +157,7 @@ fn lines(timeline: &Timeline, max_lines: usize) -> Vec<Line> {
     let faults = merged(&timeline.faults);
     let mut faults: Vec<Line> = faults.iter().map(|one| fault(one, timeline)).collect();
     let mut longest: Vec<&mut Line> = faults.iter_mut().filter(|line| line.importance == Importance::Turn).collect();
-    longest.lean_sort_by_key(|line| Reverse(line.weight));
+    longest.sort_by_key(|line| Reverse(line.weight));
     longest.into_iter().take(MAIN_FAULTS).for_each(|line| line.importance = Importance::Cause);
     let replicas = Replicas::of(timeline);
     let mut events = causes_first(timeline);
@@ -181,7 +181,7 @@ fn lines(timeline: &Timeline, max_lines: usize) -> Vec<Line> {
         .chain(services(timeline))
         .collect();
     // The sort is stable: of a fault and an event at the same time, the fault comes first.
-    all.lean_sort_by_key(|line| line.at);
+    all.sort_by_key(|line| line.at);
     let mut lines: Vec<Line> = Vec::new();
     for line in all {
         match joinable(&mut lines, &line) {

@@ -13,7 +13,6 @@ use crate::coordinator::coordinator_in;
 use crate::error::{ClientError, Outcome};
 use crate::metadata_cache::{NodeAddress, TopicMetadata};
 use crate::signal::lock;
-use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, GroupId, LeaderEpoch, MonoTime, NodeId, Offset, TopicId, TopicName, TopicPartition};
 use broker_wire::messages::convert::{from_broker_id, from_error_code, from_optional_uuid, text, to_topic_name};
 use broker_wire::messages::create_partitions_request::CreatePartitionsTopic;
@@ -330,7 +329,7 @@ impl Admin {
                     Verdict::Done(ClusterDescription {
                         cluster_id: Some(response.cluster_id.to_string()),
                         controller: from_broker_id(response.controller_id),
-                        nodes: nodes.lean_collect(),
+                        nodes: nodes.collect(),
                     })
                 }
                 code => Verdict::Refused(code, message(response.error_message)),

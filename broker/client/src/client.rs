@@ -10,7 +10,6 @@ use crate::signal::{Alarm, Signal, lock};
 use broker_env::SharedEnv;
 use broker_env::watch;
 use broker_security::Connector;
-use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{ErrorCode, MonoTime, NodeId, TopicName};
 use broker_wire::messages::convert::{
     from_broker_id, from_broker_ids, from_error_code, from_leader_epoch, from_optional_uuid, from_topic_name, text,
@@ -200,7 +199,7 @@ impl Client {
     /// Returns the cached nodes.
     #[must_use]
     pub fn nodes(&self) -> BTreeMap<NodeId, NodeAddress> {
-        lock(&self.core.metadata).nodes().clone().into_iter().lean_collect()
+        lock(&self.core.metadata).nodes().clone().into_iter().collect()
     }
 
     /// The cluster's level of the feature `transaction.version`, which selects the protocol of transactions. 0 before the first
@@ -398,7 +397,7 @@ impl Core {
                 let mut answer = read_metadata(&answer);
                 if wants_all {
                     let mut names: Vec<_> = answer.topics.iter().map(|(name, _)| name.clone()).collect();
-                    names.lean_sort();
+                    names.sort();
                     answer.topics.retain(|(name, _)| topics.contains(name));
                     let missing = topics.iter().filter(|name| names.binary_search(name).is_err());
                     answer.topics.extend(missing.map(|name| (name.clone(), Err(ErrorCode::UnknownTopicOrPartition))));
@@ -444,7 +443,7 @@ pub(crate) fn read_metadata(answer: &MetadataResponse) -> MetadataAnswer {
             };
             (partition.partition_index, metadata)
         });
-        let metadata = TopicMetadata { id: from_optional_uuid(topic.topic_id), partitions: partitions.lean_collect() };
+        let metadata = TopicMetadata { id: from_optional_uuid(topic.topic_id), partitions: partitions.collect() };
         Some((name, Ok(metadata)))
     });
     MetadataAnswer {

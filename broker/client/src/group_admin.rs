@@ -6,7 +6,7 @@ use crate::consumer::group::{
     commit_topics, lookup_topics,
 };
 use crate::error::ClientError;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, GroupId, MemberId, NodeId, TopicPartition};
 use broker_wire::messages::groups::{
     DescribedConsumerGroup, DescribedGroup, OffsetDeleteTopic, OffsetFetchGroup, OffsetFetchGroups, OffsetFetchResult,
@@ -99,7 +99,7 @@ impl Admin {
             };
             groups.extend(self.ask(Target::Node(*node, address), ApiKey::ListGroups, i16::MAX, make, read).await?);
         }
-        groups.lean_sort();
+        groups.sort();
         Ok(groups)
     }
 
@@ -226,7 +226,7 @@ impl Admin {
     ) -> Result<CommittedOffsets, ClientError> {
         let partitions = partitions.map(|partitions| {
             let mut sorted = partitions.to_vec();
-            sorted.lean_sort();
+            sorted.sort();
             sorted.into_iter().map(|partition| OwnedPartition { partition, topic_id: None }).collect::<Vec<_>>()
         });
         let make = |version| {
@@ -315,7 +315,7 @@ fn read_offsets(found: OffsetFetchResult) -> Vec<(OwnedPartition, Option<OffsetA
             offsets.push((OwnedPartition { partition, topic_id: None }, committed));
         }
     }
-    offsets.lean_sort_by(|a, b| a.0.cmp(&b.0));
+    offsets.sort_by(|a, b| a.0.cmp(&b.0));
     offsets
 }
 

@@ -24,7 +24,6 @@ use broker_core::group::{Assignor, ConsumerGroupConfig, GroupConfig, GroupDefaul
 use broker_core::metadata::{TopicKey, check_rules};
 use broker_core::transaction::TransactionConfig;
 use broker_types::NodeId;
-use broker_types::lean::LeanSort;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
@@ -808,7 +807,7 @@ pub(crate) fn parse_voters(text: &str) -> Result<Vec<VoterEndpoint>, ConfigError
         });
         voters.push(voter.ok_or_else(|| refuse(key, part, expected))?);
     }
-    voters.lean_sort_by_key(|voter| voter.id);
+    voters.sort_by_key(|voter| voter.id);
     if let Some(pair) = voters.windows(2).find(|pair| pair[0].id == pair[1].id) {
         return Err(refuse(key, text, format_args!("each id once; {} comes twice", pair[0].id)));
     }

@@ -6,7 +6,7 @@
 use crate::config::{Config, VOTERS, VoterEndpoint, parse_voters};
 use broker_core::raft::VoterChange;
 use broker_types::NodeId;
-use broker_types::lean::{LeanCollect, LeanMap, LeanSet};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_wire::records::control::{RecordedVoter, VoterListener, Voters};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -92,7 +92,7 @@ impl Controllers {
 
     /// The change that records the configured voters.
     pub(crate) fn upgrade(&self) -> VoterChange {
-        VoterChange::Upgrade(self.voters().iter().map(|voter| (voter.id, self.listener(voter))).lean_collect())
+        VoterChange::Upgrade(self.voters().iter().map(|voter| (voter.id, self.listener(voter))).collect())
     }
 
     /// Whether `kraft.version` is 1.

@@ -1,6 +1,5 @@
 //! Serializes maps as lists of pairs, because keys of JSON objects must be strings.
 
-use broker_types::lean::LeanCollect;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 
@@ -14,13 +13,12 @@ pub(crate) fn serialize<K: Serialize, V: Serialize, S: Serializer>(
 pub(crate) fn deserialize<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>, D: Deserializer<'de>>(
     from: D,
 ) -> Result<BTreeMap<K, V>, D::Error> {
-    Ok(Vec::<(K, V)>::deserialize(from)?.into_iter().lean_collect())
+    Ok(Vec::<(K, V)>::deserialize(from)?.into_iter().collect())
 }
 
 /// The same for an optional map.
 pub(crate) mod optional {
     use super::{BTreeMap, Deserialize, Deserializer, Serialize, Serializer};
-    use broker_types::lean::LeanCollect;
 
     pub(crate) fn serialize<K: Serialize, V: Serialize, S: Serializer>(
         map: &Option<BTreeMap<K, V>>,
@@ -32,6 +30,6 @@ pub(crate) mod optional {
     pub(crate) fn deserialize<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>, D: Deserializer<'de>>(
         from: D,
     ) -> Result<Option<BTreeMap<K, V>>, D::Error> {
-        Ok(Option::<Vec<(K, V)>>::deserialize(from)?.map(|pairs| pairs.into_iter().lean_collect()))
+        Ok(Option::<Vec<(K, V)>>::deserialize(from)?.map(|pairs| pairs.into_iter().collect()))
     }
 }

@@ -10,7 +10,7 @@ use crate::evidence::summary::Scope;
 use crate::index::Index;
 use crate::registry::CLIENT_PROGRESS;
 use crate::verdict::{CheckResult, KafkaCheckResult};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use checker_histories::SubjectKind;
 use checker_histories::{Proof, Subject};
 
@@ -72,7 +72,7 @@ fn waits<'a>(
     mut attempts: Vec<(u32, bool)>,
     pause: Duration,
 ) -> Vec<Wait<'a>> {
-    attempts.lean_sort_by_key(|(at, _)| index.op(*at).returned);
+    attempts.sort_by_key(|(at, _)| index.op(*at).returned);
     let (mut all, mut served, mut is_open) = (Vec::<Wait<'a>>::new(), SimTime(0), false);
     for (op, is_served) in attempts {
         let (from, Some(to)) = (index.op(op).invoked.max(served), index.op(op).returned) else { continue };

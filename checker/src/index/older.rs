@@ -6,7 +6,6 @@ use crate::evidence::context::{Context, Excuse, ExcuseKind, TransactionVersion};
 use crate::evidence::history::{OpKind, SimTime};
 use crate::evidence::ledger::{LedgerEntry, Lost, NEVER, Reason};
 use crate::evidence::summary::{Link, Scope};
-use broker_types::lean::LeanSort;
 use broker_types::{CoordinatorKind, NodeId, Offset, TopicIdPartition};
 
 /// Stands for every node in an entry.
@@ -19,7 +18,7 @@ pub(super) fn ledger(index: &Index<'_>, ctx: &Context) -> Vec<LedgerEntry> {
             for (partition, excuses) in all {
                 excuses.iter().for_each(|excuse| observed(ctx, *partition, excuse, &mut ledger));
             }
-            ledger.lean_sort_by_key(|entry| entry.reason);
+            ledger.sort_by_key(|entry| entry.reason);
         }
         None => {
             for partition in index.partitions.keys().chain([&TopicIdPartition::METADATA]) {

@@ -4,7 +4,6 @@
 //! two would be concurrent, and a commit could explain the result of the lookup before it.
 
 use crate::evidence::history::{Op, SimTime};
-use broker_types::lean::LeanSort;
 
 /// For each operation, whether it returned before all that were invoked in the instant of its return.
 ///
@@ -12,7 +11,7 @@ use broker_types::lean::LeanSort;
 /// is one of them itself.
 pub(super) fn returned_first(ops: &[Op]) -> Vec<bool> {
     let mut invoked: Vec<(SimTime, usize)> = ops.iter().map(|op| op.invoked).zip(0..).collect();
-    invoked.lean_sort();
+    invoked.sort();
     // The first invocation of each instant in which only one session invoked anything.
     let firsts: Vec<(SimTime, usize)> = invoked
         .chunk_by(|a, b| a.0 == b.0)

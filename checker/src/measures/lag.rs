@@ -1,7 +1,7 @@
 //! How far consumers were behind the end of the log. This is a measure, not a check: no guarantee limits it.
 
 use crate::evidence::history::{History, OpKind, Outcome, SessionId, SimTime};
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{Offset, TopicIdPartition};
 
 /// The poll that was the furthest behind: the longest time after its next record was known to exist.
@@ -59,7 +59,7 @@ pub fn realtime_lag(history: &History) -> Option<RealtimeLag> {
         }
     }
     for ends in known.values_mut() {
-        ends.lean_sort();
+        ends.sort();
         let mut furthest = Offset(i64::MIN);
         ends.retain(|(_, end)| {
             let is_further = *end > furthest;

@@ -6,7 +6,7 @@
 use crate::evidence::context::Context;
 use crate::evidence::history::{History, OpKind, Outcome, SessionId, SimTime};
 use broker_types::TopicIdPartition;
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 
 /// One time in which a member consumed a partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -51,11 +51,11 @@ pub fn tenures<'a>(history: &'a History, ctx: &Context) -> Vec<(&'a str, TopicId
             stops.push((*session, ended));
         }
     }
-    signs.values_mut().for_each(|signs| signs.lean_sort());
+    signs.values_mut().for_each(|signs| signs.sort());
 
     let lists = all.into_iter().map(|((group, partition), held)| {
         let mut held = stops.iter().fold(held, |held, stop| interrupted(held, *stop, &signs[&stop.0]));
-        held.lean_sort_by_key(|held| held.from);
+        held.sort_by_key(|held| held.from);
         let successors = held.iter().skip(1).map(|next| Some(next.from)).chain([None]);
         let list = held.iter().zip(successors).map(|(held, taken)| tenure(*held, taken, &signs[&held.session]));
         (group, partition, list.collect())

@@ -43,7 +43,7 @@ use crate::log_history::coordinator_losses::CoordinatorLosses;
 use crate::log_history::reach::Reach;
 use crate::registry::{Evidence, LOG_MATCHING, METADATA_LOG_MATCHING};
 use crate::verdict::CheckResult;
-use broker_types::lean::{LeanCollect, LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{
     CoordinatorKind, ErrorCode, NodeId, Observation, Offset, ProducerEpoch, ProducerId, TopicIdPartition,
 };
@@ -484,7 +484,7 @@ impl WhiteBox {
         self.coordinator_losses.list(&self.partitions.homes, &mut ledger);
         ledger.extend_from_slice(&self.retries);
         ledger.extend_from_slice(self.coordinators.transactions.ended_late());
-        ledger.lean_sort_by_key(|entry| entry.at);
+        ledger.sort_by_key(|entry| entry.at);
         ledger
     }
 
@@ -495,7 +495,7 @@ impl WhiteBox {
         let sets = self.partitions.sets.iter().filter(|set| set.id() != TopicIdPartition::METADATA);
         let has_lost = ledger.iter().any(|entry| entry.reason.loses_committed());
         Lineage {
-            partitions: sets.filter_map(|set| Some((set.id(), set.lineage.summary(set.id(), &ledger)?))).lean_collect(),
+            partitions: sets.filter_map(|set| Some((set.id(), set.lineage.summary(set.id(), &ledger)?))).collect(),
             links: if has_lost { self.coordinator_losses.links(&self.partitions.homes) } else { Vec::new() },
         }
     }
@@ -503,7 +503,7 @@ impl WhiteBox {
     /// The losses of [`Self::ledger`] as periods in which whole partitions are excused, for [`Context::excuses`].
     #[must_use]
     pub fn excuses(&self) -> BTreeMap<TopicIdPartition, Vec<Excuse>> {
-        let mut excuses: BTreeMap<_, _> = self.partitions.sets.iter().map(|set| (set.id(), Vec::new())).lean_collect();
+        let mut excuses: BTreeMap<_, _> = self.partitions.sets.iter().map(|set| (set.id(), Vec::new())).collect();
         for (partition, excuse) in self.ledger().iter().filter_map(LedgerEntry::as_excuse) {
             excuses.entry(partition).or_default().push(excuse);
         }

@@ -2,7 +2,6 @@
 
 use super::{Claim, HostState, Link, LinkKind, Why};
 use crate::text::seconds;
-use broker_types::lean::LeanSort;
 use std::cmp::Reverse;
 use std::time::Duration;
 
@@ -45,7 +44,7 @@ impl Why {
                 break;
             }
         }
-        events.lean_sort_by_key(|event| (event.at, event.order));
+        events.sort_by_key(|event| (event.at, event.order));
         (events, is_partial)
     }
 
@@ -53,14 +52,14 @@ impl Why {
     fn main_causes(&self, position: usize, most: usize) -> Vec<usize> {
         let mut causes = self.causes(position);
         causes.retain(|cause| self.link(*cause).kind != LinkKind::Fault);
-        causes.lean_sort_by_key(|cause| Reverse(self.link(*cause).millis()));
+        causes.sort_by_key(|cause| Reverse(self.link(*cause).millis()));
         let shortest = causes.first().map_or(0, |cause| self.link(*cause).millis() / 8);
         let begins_wait =
             |link: &Link| position == Self::WAIT && link.from_ms < self.wait().from_ms.saturating_add(500);
         let first = causes.iter().copied().find(|cause| begins_wait(self.link(*cause)));
         causes.retain(|cause| self.link(*cause).millis() >= shortest || Some(*cause) == first);
         causes.truncate(most);
-        causes.lean_sort();
+        causes.sort();
         causes
     }
 

@@ -2,7 +2,7 @@
 
 use super::spans::{BACKOFF, Span};
 use crate::account::{Activity, Delay, Target};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use std::time::Duration;
 
 /// A run keeps this many delays. The causes of later waits can be unknown.
@@ -97,7 +97,7 @@ impl ClientLog {
         for (_, delay) in std::mem::take(&mut self.open) {
             self.keep(delay);
         }
-        self.delays.lean_sort_by_key(|delay| delay.from);
+        self.delays.sort_by_key(|delay| delay.from);
         std::mem::take(&mut self.delays)
     }
 }

@@ -4,7 +4,7 @@ use super::{Cure, Entry, Facts, Kind};
 use crate::Timeline;
 use crate::text::{list, long_time, number, seconds};
 use broker_types::TopicIdPartition;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use checker::{OpKind, SimTime};
 use std::time::Duration;
 
@@ -69,7 +69,7 @@ pub(super) fn entries(timeline: &Timeline, facts: &Facts) -> Vec<Entry> {
 fn full_disks(timeline: &Timeline, facts: &Facts) -> Option<Entry> {
     let (since, _) = facts.full_disks.first()?;
     let mut nodes: Vec<String> = facts.full_disks.iter().map(|(_, node)| timeline.node_name(*node)).collect();
-    nodes.lean_sort();
+    nodes.sort();
     nodes.dedup();
     let sentence = match &nodes[..] {
         [only] => format!("The disk of {only} was full at {}.", seconds(*since)),

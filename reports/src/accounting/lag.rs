@@ -8,7 +8,7 @@ use super::spans::Advances;
 use super::{Account, Cure, Entry, Facts, Kind};
 use crate::Timeline;
 use crate::text::{counted, seconds, short_time};
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{Offset, TopicId};
 use checker::{OpId, OpKind, Outcome, ValueId};
 use std::cell::OnceCell;
@@ -121,8 +121,8 @@ fn overload(facts: &Facts, group: &str, arrivals: f64, partitions: usize) -> Opt
 /// The most waits at one time, and the first such time.
 fn peak(waits: &[(u64, u64)]) -> (u64, u64) {
     let (mut starts, mut ends): (Vec<u64>, Vec<u64>) = waits.iter().copied().unzip();
-    starts.lean_sort();
-    ends.lean_sort();
+    starts.sort();
+    ends.sort();
 
     let (mut most, mut when, mut ended) = (0, starts[0], 0);
     for (started, at) in (1_usize..).zip(starts) {
@@ -156,7 +156,7 @@ fn consumer_groups(timeline: &Timeline) -> LeanMap<(&str, TopicId), Progress> {
         }
     }
 
-    commits.lean_sort_by_key(|(at, _)| *at);
+    commits.sort_by_key(|(at, _)| *at);
     for (at, commit) in commits {
         for (partition, offset) in &commit.offsets {
             let progress = all.entry((commit.group.as_str(), partition.topic)).or_insert(start(at));

@@ -28,7 +28,6 @@ pub use transactions::ended_without_answer;
 
 use crate::account::{Account, BrokerState, Cause, Cure, Entry, Kind};
 use crate::{Observed, RunReport, Timeline};
-use broker_types::lean::LeanSort;
 use broker_types::{NodeId, Observation, TopicId};
 use checker::Harmed;
 use std::borrow::Cow;
@@ -133,7 +132,7 @@ impl Account {
         lag::add(&mut account, timeline, facts, &sends, &lost);
         latency::add(&mut account, timeline, &sends);
         for entries in [&mut account.entries, &mut account.ordinary] {
-            entries.lean_sort_by_key(|entry| (entry.kind, Reverse(entry.amount)));
+            entries.sort_by_key(|entry| (entry.kind, Reverse(entry.amount)));
         }
 
         implied::mark(&mut account.entries);

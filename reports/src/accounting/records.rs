@@ -4,7 +4,7 @@ use super::sends::Sends;
 use super::{Cause, Cure, Entry, Kind};
 use crate::Timeline;
 use crate::text::counted;
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use checker::{Harm, Harmed, Lost, OpId, OpKind, Reason, Subject, Why};
 use std::cmp::Reverse;
 
@@ -63,11 +63,11 @@ fn entry(timeline: &Timeline, same: &[Harmed]) -> Entry {
         _ => (Kind::DeliveredAgain, format!("Group {name} got {records} of {topic}{}.", again(count))),
     };
     let mut by_cause: Vec<_> = same.iter().collect();
-    by_cause.lean_sort_by_key(|one| one.why);
+    by_cause.sort_by_key(|one| one.why);
     let causes = by_cause.chunk_by(|a, b| a.why == b.why);
     let mut causes: Vec<_> =
         causes.filter_map(|all| cause(timeline, all[0], all.iter().map(|one| one.records).sum())).collect();
-    causes.lean_sort_by_key(|cause| Reverse(cause.amount));
+    causes.sort_by_key(|cause| Reverse(cause.amount));
     let first = same.iter().filter_map(|one| Some((one.partition, one.first?))).min();
     Entry {
         group: group.clone(),

@@ -4,7 +4,7 @@ use super::spans::{self, of_op};
 use super::{Cause, Cure, Entry, Kind};
 use crate::Timeline;
 use crate::text::counted;
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{ErrorCode, TopicId};
 use checker::{Op, OpKind, Outcome, Send};
 use std::cmp::Reverse;
@@ -80,7 +80,7 @@ fn entry(kind: Kind, topic: &str, same: &[Sent<'_>]) -> Entry {
     let mut errors = LeanMap::<_, u64>::new();
     same.iter().for_each(|(_, send)| *errors.entry(send.error.as_deref()).or_default() += 1);
     let mut causes: Vec<_> = errors.into_iter().map(|(error, count)| cause(error, count)).collect();
-    causes.lean_sort_by_key(|cause| Reverse(cause.amount));
+    causes.sort_by_key(|cause| Reverse(cause.amount));
 
     // The runner compares this wait with the producer's timeout.
     let span = same.iter().map(|(op, _)| of_op(op)).max_by_key(|span| spans::length(*span));

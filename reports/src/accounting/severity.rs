@@ -1,7 +1,7 @@
 //! Orders the entries by how much they hurt, so that a report explains the worst harm and gives advice for it.
 
 use super::{Entry, Kind};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use std::cmp::Reverse;
 use std::time::Duration;
 
@@ -42,5 +42,5 @@ pub(super) fn sort(entries: &mut [Entry]) {
         let worst = kinds.entry(entry.kind).or_insert(Severity::Implied);
         *worst = severity(entry).min(*worst);
     }
-    entries.lean_sort_by_key(|entry| (kinds[&entry.kind], entry.kind));
+    entries.sort_by_key(|entry| (kinds[&entry.kind], entry.kind));
 }

@@ -5,7 +5,7 @@
 
 use crate::Timeline;
 use crate::text::moment;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::observation::{Appended, PartitionChanged, ReplicaRole};
 use broker_types::{LeaderEpoch, Observation, Offset, TopicIdPartition};
 use checker::{OpKind, Outcome};
@@ -108,7 +108,7 @@ fn events(timeline: &Timeline) -> Vec<Event> {
         let (host, what) = (timeline.node_name(one.node).replace(' ', "-"), format!("{partition}: {}", one.fact));
         events.push(Event { at: one.at, host, what, cause, gives });
     }
-    events.lean_sort_by_key(|event| event.at);
+    events.sort_by_key(|event| event.at);
     events
 }
 

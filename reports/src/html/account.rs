@@ -4,7 +4,6 @@ use crate::RunReport;
 use crate::account::{self, Account, BrokerState, Entry, Kind, Line, Link, LinkKind, Why};
 use crate::inline_code::with_code;
 use crate::text::{moment, number, seconds};
-use broker_types::lean::LeanSort;
 use maud::{Markup, html};
 use std::time::Duration;
 
@@ -36,7 +35,7 @@ pub(super) fn section(report: &RunReport) -> Markup {
     let leading = leading_entry(report, account);
     let mut lines = account.lines(false);
     lines.retain(|line| leading != Some(line.entry));
-    lines.lean_sort_by_key(|line| !crate::cause::exceeds_limit(report, line.entry));
+    lines.sort_by_key(|line| !crate::cause::exceeds_limit(report, line.entry));
 
     let details = html! { (table(&account::table(account, false))) (racks(account)) };
     html! {
@@ -116,7 +115,7 @@ fn racks(account: &Account) -> Markup {
     let mut brokers: Vec<_> = account.brokers.iter().collect();
     let is_large = brokers.len() > FEW_BROKERS || brokers.iter().any(|broker| broker.rack.is_some());
     let Some(at) = account.worst_moment_ms.filter(|_| is_large) else { return html! {} };
-    brokers.lean_sort_by(|a, b| a.rack.cmp(&b.rack));
+    brokers.sort_by(|a, b| a.rack.cmp(&b.rack));
 
     let counts = |broker: &BrokerState| match (broker.leads, broker.offline) {
         (leads, 0) => format!("leads {}", number(leads)),

@@ -6,7 +6,7 @@ use super::tape::Tape;
 use crate::fault::{hosts, is_cut};
 use crate::timeline::What;
 use crate::{Observed, ProcessChange, Timeline};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::{NodeId, Observation, TopicId, Uuid};
 use checker::{Op, SessionId};
 use serde::Serialize;
@@ -169,7 +169,7 @@ fn tape(timeline: &Timeline, shown: &Shown<'_>, actors: &mut Actors) -> Tape {
     let clients = shown.ops.iter().map(|op| (returned(op), Event::Client(op)));
     let nodes = shown.observed.iter().map(|one| (one.at, Event::Node(one)));
     let mut events: Vec<(Duration, Event<'_>)> = processes.chain(clients).chain(nodes).collect();
-    events.lean_sort_by_key(|(at, _)| *at);
+    events.sort_by_key(|(at, _)| *at);
     let (mut tape, mut keys) = (Tape::default(), LeanMap::new());
     for (at, event) in events {
         let node = match &event {

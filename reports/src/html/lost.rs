@@ -1,7 +1,7 @@
 //! Finds acknowledged records that are gone at the end of a run, for the drawings. The verdict comes from the checks.
 
 use crate::Timeline;
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{Appended, BecameLeader, ReplicaRole};
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, TopicIdPartition};
 use checker::{Isolation, OpKind, Outcome, SimTime, ValueId};
@@ -44,7 +44,7 @@ pub(super) fn lost_records(timeline: &Timeline) -> Vec<LostRecord> {
     if !lost.is_empty() {
         follow(&mut lost, timeline);
     }
-    lost.lean_sort_by_key(|record| record.acknowledged);
+    lost.sort_by_key(|record| record.acknowledged);
     lost
 }
 

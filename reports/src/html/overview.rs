@@ -8,7 +8,6 @@ use crate::inline_code::with_code;
 use crate::run_report::{Standing, tally};
 use crate::text::{counted, moment, number, seconds};
 use crate::{CheckLine, RunReport, story};
-use broker_types::lean::LeanSort;
 use checker::{Verdict, Violation};
 use maud::{Markup, html};
 use std::time::Duration;
@@ -140,7 +139,7 @@ pub(super) fn output(report: &RunReport) -> Markup {
     let faults = crate::fault::merged(&timeline.faults).into_iter();
     let faults = faults.map(|fault| (fault.from, html! { strong { (crate::fault::phrase(&fault, timeline)) } }));
     let mut lines: Vec<(Duration, Markup)> = faults.chain(events).chain(printed).collect();
-    lines.lean_sort_by_key(|(at, _)| *at);
+    lines.sort_by_key(|(at, _)| *at);
 
     html! {
         section aria-labelledby="printed" {
@@ -161,7 +160,7 @@ pub(super) fn moments(report: &RunReport) -> Vec<story::Moment> {
         let why = format!("It requires: {}", violation.guarantee);
         Some(story::Moment::new(Duration::from_nanos(violation.at_ns?), text, &why))
     }));
-    moments.lean_sort_by_key(|moment| moment.at);
+    moments.sort_by_key(|moment| moment.at);
     moments
 }
 
@@ -173,7 +172,7 @@ fn first_violations(report: &RunReport) -> Vec<&Violation> {
             first.push(violation);
         }
     }
-    first.lean_sort_by_key(|violation| violation.at_ns.unwrap_or(u64::MAX));
+    first.sort_by_key(|violation| violation.at_ns.unwrap_or(u64::MAX));
     first
 }
 

@@ -3,7 +3,6 @@
 use super::lost::LostRecord;
 use crate::Timeline;
 use crate::text::seconds;
-use broker_types::lean::LeanSort;
 use broker_types::observation::PartitionChanged;
 use broker_types::{NodeId, Observation, TopicIdPartition};
 use maud::{Markup, html};
@@ -49,7 +48,7 @@ pub(super) fn picture(
     let changes = registrations(timeline, partition);
     let (_, first) = changes.first()?;
     let mut replicas = first.replicas.to_vec();
-    replicas.lean_sort();
+    replicas.sort();
     let window = Window::of(timeline, &changes, end);
     let height = ROW * (replicas.len() as f64 + 2.0);
 

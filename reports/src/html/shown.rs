@@ -2,7 +2,7 @@
 
 use crate::{Observations, Observed, Timeline};
 use broker_types::TopicIdPartition;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use checker::{Op, OpKind, Outcome, SessionId};
 use std::borrow::Cow;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub(super) struct Shown<'a> {
 impl<'a> Shown<'a> {
     pub(super) fn of(timeline: &'a Timeline) -> Self {
         let mut ops: Vec<&Op> = timeline.history.ops.iter().filter(|op| is_shown(&op.kind)).collect();
-        ops.lean_sort_by_key(|op| returned(op));
+        ops.sort_by_key(|op| returned(op));
         let (observed, of_nodes) = observations(timeline);
         let (ops, of_clients) = operations(ops);
         Shown { observed, ops, resolution: of_nodes.max(of_clients), is_finished: true }

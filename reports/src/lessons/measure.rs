@@ -4,7 +4,7 @@ use crate::account::Kind;
 use crate::text::{counted, seconds};
 use crate::timeline::finally_read;
 use crate::{RunReport, Timeline};
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{Observation, Offset, TopicIdPartition};
 use checker::{Gap, Op, OpKind, Outcome, SimTime, ValueId};
 use serde::Deserialize;
@@ -165,7 +165,7 @@ pub(super) fn median_delivery(timeline: &Timeline) -> Option<Delivery> {
             }
         }
     }
-    all.lean_sort_by_key(|one| one.delay());
+    all.sort_by_key(|one| one.delay());
     all.get(all.len() / 2).copied()
 }
 

@@ -2,7 +2,7 @@
 
 use super::{FEATURES, Feature, Signal, Signals};
 use crate::text::{counted, number};
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use serde::Serialize;
 
 /// The most points of the curve.
@@ -44,7 +44,7 @@ impl Reach {
 
     fn sorted_runs(&self) -> Vec<u64> {
         let mut runs = self.runs.clone();
-        runs.lean_sort();
+        runs.sort();
         runs
     }
 
@@ -53,7 +53,7 @@ impl Reach {
         let last_quarter = self.sorted_runs().get(self.runs.len() * 3 / 4).copied().unwrap_or(0);
         let mut features = FEATURES.to_vec();
         features.retain(|(feature, ..)| *feature != Feature::Application || self.features.contains_key(feature));
-        features.lean_sort();
+        features.sort();
 
         let row = |(feature, name, _)| {
             let own =

@@ -3,7 +3,6 @@
 use super::{kept, lines, rules, text};
 use crate::Timeline;
 use crate::fault::{ending, merged};
-use broker_types::lean::LeanSort;
 use broker_types::{Observation, TopicIdPartition, TopicName};
 use serde::Serialize;
 use std::time::Duration;
@@ -48,6 +47,6 @@ pub(crate) fn moments(timeline: &Timeline, max_lines: usize) -> Vec<Moment> {
         .map(|(index, line)| Moment { line: Some(index), ..Moment::new(line.at, text(line, timeline), &line.why) });
     let extra = max_lines / 3;
     let mut all: Vec<Moment> = ends.take(extra).chain(candidates.take(extra)).chain(story).collect();
-    all.lean_sort_by_key(|moment| moment.at);
+    all.sort_by_key(|moment| moment.at);
     all
 }

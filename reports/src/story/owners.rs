@@ -2,7 +2,7 @@
 
 use super::{Importance, Line, rules};
 use crate::Timeline;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use checker::{SimTime, Tenure};
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub(super) fn lines(timeline: &Timeline) -> impl Iterator<Item = Line> {
     }
 
     lines.into_values().map(|mut line| {
-        line.partitions.lean_sort();
+        line.partitions.sort();
         line
     })
 }

@@ -1,6 +1,6 @@
 //! Which copy of a class Java loads: `--patch` comes first, and no other class of Kafka may have different copies.
 
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -14,7 +14,7 @@ pub(super) fn name_of(path: &Path) -> &str {
 
 pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
     let mut all: Vec<PathBuf> = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()).collect();
-    all.lean_sort();
+    all.sort();
     all
 }
 

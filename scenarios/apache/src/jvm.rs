@@ -2,7 +2,7 @@
 
 use super::Apache;
 use super::ROOT_LOGGER;
-use broker_types::lean::{LeanCollect, LeanMap};
+use broker_types::lean::LeanMap;
 use scenarios_file::{Scenario, Tuning};
 use sim_guest::Program;
 use std::collections::BTreeMap;
@@ -88,14 +88,14 @@ fn properties_file(properties: &BTreeMap<String, String>) -> String {
 /// A file with these settings, and with the smaller defaults.
 pub fn settings(properties: impl IntoIterator<Item = (String, String)>) -> Vec<u8> {
     let defaults = SMALLER.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-    properties_file(&defaults.chain(properties).lean_collect()).into()
+    properties_file(&defaults.chain(properties).collect()).into()
 }
 
 /// What the agent reads after the warm-up. Agent.java has the keys.
 pub(crate) fn run_properties(kafka: &Apache, scenario: &Scenario) -> (String, Vec<u8>) {
     let mutant = kafka.removed_side.map(|side| ("removed-side".to_owned(), side.to_string()));
     let visits = scenario.awaits_changed_line().then(|| ("visits".to_owned(), true.to_string()));
-    ("run.properties".to_owned(), properties_file(&mutant.into_iter().chain(visits).lean_collect()).into())
+    ("run.properties".to_owned(), properties_file(&mutant.into_iter().chain(visits).collect()).into())
 }
 
 /// `files` are in its working folder, which is also on the class path.

@@ -2,7 +2,7 @@
 
 use super::Apache;
 use super::agent::lines_of;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use scenarios_agent::Java;
 use scenarios_file::{Installation, NO_MUTANT};
 use std::sync::Arc;
@@ -56,7 +56,7 @@ fn parse(lines: &[String]) -> Vec<Mutant> {
     let mut uses = LeanMap::<u32, u32>::new();
     all.iter().for_each(|mutant| *uses.entry(mutant.side).or_default() += 1);
     all.retain(|mutant| uses[&(mutant.side & !1)] == 1);
-    all.lean_sort_by_key(|mutant| (mutant.file.clone(), mutant.line));
+    all.sort_by_key(|mutant| (mutant.file.clone(), mutant.line));
     all
 }
 
@@ -70,7 +70,7 @@ impl Mutant {
             let line = parts.next().and_then(|line| line.parse().ok()).unwrap_or(0);
 
             let mut near: Vec<&Mutant> = all.iter().filter(|mutant| mutant.file == file).collect();
-            near.lean_sort_by_key(|mutant| mutant.line.abs_diff(line));
+            near.sort_by_key(|mutant| mutant.line.abs_diff(line));
             let near: Vec<&str> = near.iter().take(NEAREST).map(|mutant| mutant.name.as_str()).collect();
             match near.is_empty() {
                 true => format!("there is no mutant `{name}`; `trial mutants` lists the files that have mutants"),

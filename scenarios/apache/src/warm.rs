@@ -4,7 +4,6 @@
 
 use super::{Apache, jvm};
 use broker_env::{Completion, Connection, SharedEnv};
-use broker_types::lean::LeanSort;
 use scenarios_agent::cache;
 use scenarios_host::machine::{Files, Machine};
 use scenarios_program::guard::Guard;
@@ -183,7 +182,7 @@ fn remove_old(folder: &Path) {
     let images = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
     let images = images.filter(|path| path.extension().is_some_and(|one| one == "image"));
     let mut images: Vec<_> = images.filter_map(|path| Some((path.metadata().ok()?.modified().ok()?, path))).collect();
-    images.lean_sort();
+    images.sort();
     for (_, path) in images.iter().rev().skip(MAX_IMAGES) {
         let _ = (fs::remove_file(path.with_extension("json")), fs::remove_file(path));
     }

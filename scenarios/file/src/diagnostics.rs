@@ -1,7 +1,6 @@
 //! The errors of a scenario file, and how they are printed.
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
-use broker_types::lean::LeanSort;
 use std::fmt;
 use std::ops::Range;
 
@@ -74,7 +73,7 @@ impl Diagnostics {
     /// Sorts the errors by position and removes duplicates.
     #[must_use]
     pub fn new(file: &str, source: &str, mut errors: Vec<Diagnostic>) -> Self {
-        errors.lean_sort_by_key(|error| (error.span.as_ref().map_or(0, |span| span.start), error.kind));
+        errors.sort_by_key(|error| (error.span.as_ref().map_or(0, |span| span.start), error.kind));
         errors.dedup();
         Diagnostics { file: file.to_string(), source: source.to_string(), errors }
     }

@@ -4,7 +4,6 @@
 
 use crate::grammar::scenario::Scenario;
 use crate::grammar::values::quantity::SimDuration;
-use broker_types::lean::LeanSort;
 use toml::de::{DeTable, DeValue};
 
 /// Later steps keep their default values, because the whole file is parsed again for each value.
@@ -66,7 +65,7 @@ impl Node {
 
     fn of_table(table: &DeTable<'_>, text: &str) -> Node {
         let mut entries: Vec<_> = table.iter().collect();
-        entries.lean_sort_by_key(|(key, _)| key.span().start);
+        entries.sort_by_key(|(key, _)| key.span().start);
         let entries = entries.into_iter().map(|(key, value)| Node::entry(key.get_ref(), value, text));
         Node::Table(entries.collect())
     }

@@ -1,7 +1,6 @@
 //! The changes of a scenario that try a suggested fix: values of `--set`, or edited steps and workloads.
 
 use crate::time_limits::millis;
-use broker_types::lean::LeanSort;
 use reports::account::{Cure, Entry};
 use scenarios_file::{Acks, Action, Bytes, Cluster, Consume, Produce, Scenario, SimDuration, Trigger, Workload};
 use std::time::Duration;
@@ -42,7 +41,7 @@ fn separate_restarts(scenario: &mut Scenario) {
         _ => None,
     });
     let mut restarts: Vec<_> = restarts.collect();
-    restarts.lean_sort_by_key(|(at, _)| at.0);
+    restarts.sort_by_key(|(at, _)| at.0);
 
     let mut free = Duration::ZERO;
     let mut delay = Duration::ZERO;

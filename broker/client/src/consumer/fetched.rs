@@ -1,7 +1,7 @@
 //! The fetched batches of one partition, read record by record.
 
 use super::IsolationLevel;
-use broker_types::lean::{LeanSet, LeanSort};
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, LeaderEpoch, Offset, ProducerId};
 use broker_wire::record_batch::{Record, RecordBatch, Records, split_fetched_batches};
 use bytes::Bytes;
@@ -50,7 +50,7 @@ impl Fetched {
     ) -> Result<Self, ErrorCode> {
         // A corrupt batch makes the whole fetch fail.
         let batches = split_fetched_batches(records).map_err(|_| ErrorCode::CorruptMessage)?;
-        aborted.lean_sort();
+        aborted.sort();
         Ok(Fetched {
             batches: batches.into(),
             current: None,

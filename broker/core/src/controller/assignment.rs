@@ -7,7 +7,6 @@
 
 use crate::metadata::PartitionRegistration;
 use broker_types::BrokerId;
-use broker_types::lean::LeanSort;
 use broker_types::planted::{Bug, planted};
 
 /// The replicas of a partition, and those among them that come and go.
@@ -45,8 +44,8 @@ impl Assignment {
 
     pub(super) fn towards(&self, target: &[BrokerId]) -> Self {
         let (mut adding, mut removing) = (without(target, &self.original()), without(&self.replicas, target));
-        adding.lean_sort();
-        removing.lean_sort();
+        adding.sort();
+        removing.sort();
         Assignment { replicas: [target, &removing].concat(), adding, removing }
     }
 

@@ -5,7 +5,7 @@ use super::{Active, ControllerConfig, ControllerResponse, Decision, Refusal, che
 use crate::authorizer::{self, AclFilter};
 use crate::metadata::QuotaEntity;
 use crate::quota::{CLIENT_ID, IP, Kind, USER};
-use broker_types::lean::{LeanSet, LeanSort};
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, Uuid};
 use broker_wire::records::metadata::{
     AccessControlEntryRecord, Acl, ClientQuotaRecord, MetadataRecord, RemoveAccessControlEntryRecord,
@@ -131,7 +131,7 @@ impl Active {
         let (mut records, mut results, mut seen) = (Vec::new(), Vec::new(), LeanSet::new());
         for change in changes {
             let mut entity = change.entity.clone();
-            entity.lean_sort();
+            entity.sort();
             let result = match seen.insert(entity.clone()) {
                 true => quota_records(&entity, &change.values).map(|more| records.extend(more)),
                 false => Err(invalid("the entity appears twice")),

@@ -8,7 +8,7 @@ use super::{
     Refusal, TopicRef, check_batch_size,
 };
 use crate::metadata::{TOPIC_KEYS, TopicConfigs, TopicImage, required_settings};
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, PartitionEpoch, TopicId, TopicName, Uuid};
 use broker_wire::records::metadata::{
     ConfigRecord, ConfigResource, ConfigResourceType, LeaderRecoveryState, MetadataRecord, PartitionRecord,
@@ -129,7 +129,7 @@ impl Active {
             return Err(Refusal::new(ErrorCode::InvalidRequest, message));
         }
         let mut by_index: Vec<&(i32, Vec<BrokerId>)> = topic.assignments.iter().collect();
-        by_index.lean_sort_by_key(|(index, _)| *index);
+        by_index.sort_by_key(|(index, _)| *index);
         let mut assignments: Vec<Vec<BrokerId>> = Vec::with_capacity(by_index.len());
         for (expected, (index, replicas)) in (0..).zip(by_index) {
             if *index != expected {

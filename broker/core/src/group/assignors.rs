@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{MemberId, TopicId, TopicIdPartition};
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -86,7 +86,7 @@ fn partitions(topic: TopicId, numbers: std::ops::Range<i32>) -> impl Iterator<It
 /// Static members come first, so that a restart under a new member id changes nothing.
 fn range(input: &Subscriptions) -> LeanMap<MemberId, Partitions> {
     let mut members: Vec<_> = input.members.iter().collect();
-    members.lean_sort_by_key(|(id, member)| (member.instance.is_none(), &member.instance, *id));
+    members.sort_by_key(|(id, member)| (member.instance.is_none(), &member.instance, *id));
     let mut assigned: LeanMap<MemberId, Partitions> =
         input.members.keys().map(|id| (id.clone(), Partitions::new())).collect();
     for (topic, count) in &input.topics {
@@ -158,7 +158,7 @@ fn least_loaded(input: &Subscriptions) -> LeanMap<MemberId, Partitions> {
     // Topics with many partitions for few members come first: later ones can still make up for the difference.
     let mut topics: Vec<_> = input.topics.iter().map(|(topic, count)| (*topic, i64::from(*count))).collect();
     topics.retain(|(topic, _)| loads.subscribers.contains_key(topic));
-    topics.lean_sort_by(|(a, a_count), (b, b_count)| {
+    topics.sort_by(|(a, a_count), (b, b_count)| {
         let size = |topic: &TopicId| loads.subscribers[topic].len() as i64;
         let per_subscriber = (b_count * size(a)).cmp(&(a_count * size(b)));
         per_subscriber.then(size(a).cmp(&size(b))).then(a.cmp(b))

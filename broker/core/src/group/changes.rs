@@ -5,7 +5,7 @@ use crate::group::state::{Group, Groups, Stored, with_roster};
 use crate::group::timers::Timer;
 use crate::group::{GroupCoordinator, Now, Output, classic, removals};
 use crate::metadata::{MetadataImage, SESSION_TIMEOUT};
-use broker_types::lean::{LeanSet, LeanSort};
+use broker_types::lean::LeanSet;
 use broker_types::observation::{GroupChanged, MemberChanged, MemberGone, ShareGroupChanged};
 use broker_types::{ErrorCode, GroupId, GroupState, LeaderEpoch, MemberId, Observation};
 use broker_wire::records::groups::MemberState;
@@ -148,7 +148,7 @@ pub(super) fn facts<P: Stored>(
             let former = P::of(before).unwrap_or(&none);
             let mut members: Vec<_> = changed_members(former, group).into_iter().collect();
             // The member that sent the request is in the newest epoch, and may have got what another one had before.
-            members.lean_sort_by_key(|id| group.member_epoch(id));
+            members.sort_by_key(|id| group.member_epoch(id));
             facts.extend(members.iter().map(|id| member_changed(name, id, group, coordinator_epoch, image)));
             facts.push(changed(after, group.epoch(), group.state()));
         }

@@ -4,7 +4,6 @@
 //! the two sets, the *maximal ISR*: a replica that may already be in the ISR must have every committed record.
 
 use super::ProposalId;
-use broker_types::lean::LeanSort;
 use broker_types::{BrokerEpoch, BrokerId, MonoTime};
 
 /// In-sync replicas, sorted by id, the leader among them.
@@ -47,7 +46,7 @@ pub(super) enum IsrState {
 impl IsrState {
     pub(super) fn new(isr: &[BrokerId]) -> Self {
         let mut isr = isr.to_vec();
-        isr.lean_sort();
+        isr.sort();
         isr.dedup();
         IsrState::Committed { isr }
     }

@@ -6,7 +6,7 @@ use super::{
     ProposedBatch, Raft, RaftConfig, ReplicaDescription, ReplicaKey, Reply, Request, RequestId, Response, Role, SendId,
     retry_backoff,
 };
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::observation::QuorumLeader;
 use broker_types::planted::{Bug, planted};
 use broker_types::{
@@ -178,7 +178,7 @@ impl Leader {
         let needed = config.voters.majority() - usize::from(config.is_voter());
         let mut contacts: Vec<MonoTime> =
             self.voters.values().map(|voter| voter.contact.unwrap_or(self.since)).collect();
-        contacts.lean_sort_by(|a, b| b.cmp(a));
+        contacts.sort_by(|a, b| b.cmp(a));
         let oldest_needed = contacts.get(needed.checked_sub(1)?)?;
         Some(*oldest_needed + config.fetch_timeout * 3 / 2)
     }
@@ -189,7 +189,7 @@ impl Leader {
         if config.is_voter() || planted(Bug::K14) {
             ends.push(own_end);
         }
-        ends.lean_sort_by(|a, b| b.cmp(a));
+        ends.sort_by(|a, b| b.cmp(a));
         ends.get(config.voters.majority() - 1).copied()
     }
 
@@ -197,7 +197,7 @@ impl Leader {
     pub(super) fn preferred_successors(&self) -> Vec<ReplicaKey> {
         let mut voters: Vec<(Option<Offset>, ReplicaKey)> =
             self.voters.values().map(|voter| (voter.progress.end, voter.key)).collect();
-        voters.lean_sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
+        voters.sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
         voters.into_iter().map(|(_, key)| key).collect()
     }
 

@@ -11,7 +11,6 @@
 
 use super::{Output, Raft, ReplicaKey, Role, VoterSet};
 use crate::controller::Refusal;
-use broker_types::lean::LeanSort;
 use broker_types::observation::QuorumVoters;
 use broker_types::planted::{Bug, planted};
 use broker_types::{DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset};
@@ -141,7 +140,7 @@ impl Raft {
                     return refuse(ErrorCode::RequestTimedOut, why);
                 }
                 voters.push(new.clone());
-                voters.lean_sort_by_key(|voter| voter.id);
+                voters.sort_by_key(|voter| voter.id);
             }
             VoterChange::Remove(id, directory) => {
                 let Some(at) = voters.iter().position(|voter| (voter.id, voter.directory) == (*id, *directory)) else {

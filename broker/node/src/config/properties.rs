@@ -4,7 +4,6 @@
 //! `# C:\users`, and silently drops a last line that ends in a backslash.
 
 use super::ConfigError;
-use broker_types::lean::LeanCollect;
 use std::collections::BTreeMap;
 
 const BLANK: [char; 3] = [' ', '\t', '\x0c'];
@@ -15,7 +14,7 @@ const BLANK: [char; 3] = [' ', '\t', '\x0c'];
 pub fn parse_properties(text: &str) -> BTreeMap<String, String> {
     let read = |text: &str| unescape(text).unwrap_or_else(|| text.to_owned());
     let lines = logical_lines(text);
-    lines.iter().map(|line| split(line)).map(|(key, value)| (read(key), read(value).trim().to_owned())).lean_collect()
+    lines.iter().map(|line| split(line)).map(|(key, value)| (read(key), read(value).trim().to_owned())).collect()
 }
 
 /// The key that a variable of the image `apache/kafka` sets. `name` is without its `KAFKA_`. `None` if it configures Java or the image.

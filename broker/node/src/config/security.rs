@@ -4,7 +4,7 @@ use super::kafka_keys::{AUTHORIZER, INTER_BROKER_PROTOCOL};
 use super::{ConfigError, Endpoint, KafkaKey, refuse};
 use broker_core::authorizer::Authorizer;
 use broker_security::{ClientSettings, ListenerSettings, Mechanism, Protocol, ScramKeys, SettingError};
-use broker_types::lean::{LeanCollect, LeanMap};
+use broker_types::lean::LeanMap;
 use broker_wire::records::metadata::UserScramCredentialRecord;
 use std::collections::BTreeMap;
 
@@ -163,7 +163,7 @@ fn authorizer(properties: &Properties) -> Result<Option<Authorizer>, ConfigError
         "false" | "" => false,
         other => return Err(refuse(ALLOW_EVERYONE, other, "true, false")),
     };
-    Ok(Some(Authorizer { super_users: users.map(str::to_owned).lean_collect(), allows_without_acls }))
+    Ok(Some(Authorizer { super_users: users.map(str::to_owned).collect(), allows_without_acls }))
 }
 
 /// The protocols of the map, and of the listeners that a node serves, advertises or connects to.

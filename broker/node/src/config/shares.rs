@@ -3,7 +3,6 @@
 use super::{Config, ConfigError, KafkaKey, Key, KeyState, KeyType, refuse};
 use broker_core::metadata::{GroupSettings, TopicKey};
 use broker_core::share::coordinator::ShareCoordinatorConfig;
-use broker_types::lean::LeanCollect;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,7 +47,7 @@ impl Config {
             .iter()
             .filter(|(key, _)| key.starts_with("group.s"))
             .map(|(key, value)| (key.clone(), value.clone()));
-        GroupSettings { broker: self.node_id, file: Arc::new(file.lean_collect()) }
+        GroupSettings { broker: self.node_id, file: Arc::new(file.collect()) }
     }
 
     pub(crate) fn share_write_timeout(&self) -> Duration {

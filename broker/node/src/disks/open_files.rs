@@ -5,7 +5,7 @@
 
 use super::{later, then};
 use broker_env::{Completion, DirEntry, Disk, DiskSpace, File, OpenMode, SharedEnv};
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use bytes::Bytes;
 use std::any::Any;
 use std::io;
@@ -75,7 +75,7 @@ impl Table {
     fn shrink(&mut self, kept: usize) -> Vec<Arc<dyn File>> {
         let is_idle = |entry: &&mut Entry| entry.file.as_ref().is_some_and(|file| Arc::strong_count(file) == 1);
         let mut idle: Vec<_> = self.entries.values_mut().filter(is_idle).collect();
-        idle.lean_sort_by_key(|entry| entry.used);
+        idle.sort_by_key(|entry| entry.used);
         idle.truncate(self.open - kept);
         self.open -= idle.len();
         idle.into_iter().filter_map(|entry| entry.file.take().inspect(|file| entry.len = file.len())).collect()

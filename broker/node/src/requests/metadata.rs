@@ -5,7 +5,6 @@ use super::auto_create::{coordinators_topic, create};
 use crate::node::{ListenerKind, Node, Via};
 use broker_core::authorizer::{Operation, Resource};
 use broker_core::metadata::{BrokerRegistration, MetadataImage, PartitionRegistration, TopicImage};
-use broker_types::lean::LeanSort;
 use broker_types::{BrokerId, CoordinatorKind, ErrorCode, TopicId, TopicName};
 use broker_wire::Response;
 use broker_wire::messages::convert::{
@@ -275,7 +274,7 @@ pub(super) fn describe_topic_partitions(cx: &Context<'_>, body: &DescribeTopicPa
     } else {
         body.topics.iter().map(|topic| from_topic_name(&topic.name)).collect()
     };
-    names.lean_sort();
+    names.sort();
     names.dedup();
     let from = body.cursor.as_ref().map(|cursor| (from_topic_name(&cursor.topic_name), cursor.partition_index.max(0)));
     let mut left = usize::try_from(body.response_partition_limit).unwrap_or(0).clamp(1, 2000);

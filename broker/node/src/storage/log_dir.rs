@@ -13,7 +13,6 @@ use super::checkpoints::{
 use super::error::{Doing, StorageError};
 use super::whole_file::{TEMPORARY, create_dir_durably, remove_if_there};
 use broker_env::{OpenMode, SharedEnv};
-use broker_types::lean::LeanSort;
 use broker_types::{Offset, TopicId, TopicPartition};
 use std::collections::BTreeMap;
 use std::io;
@@ -133,7 +132,7 @@ impl LogDir {
                 contents.partitions.push(PartitionDir { partition, path, topic_id });
             }
         }
-        contents.partitions.lean_sort_by(|a, b| a.partition.cmp(&b.partition));
+        contents.partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
         Ok((dir, contents))
     }
 

@@ -7,7 +7,6 @@ use super::segment::{file_name, parse_file_name};
 use super::whole_file::{read_whole, remove_if_there, write_whole};
 use broker_core::log::ProducerSnapshotRow;
 use broker_env::Disk;
-use broker_types::lean::LeanSort;
 use broker_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::path::Path;
@@ -70,7 +69,7 @@ pub async fn list_producer_snapshots(disk: &dyn Disk, dir: &Path) -> Result<Vec<
         .filter_map(|entry| parse_file_name(&entry.name))
         .filter_map(|(end, suffix)| (suffix == SNAPSHOT).then_some(end))
         .collect();
-    ends.lean_sort();
+    ends.sort();
     Ok(ends)
 }
 

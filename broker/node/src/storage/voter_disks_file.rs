@@ -6,7 +6,6 @@ use super::error::StorageError;
 use super::whole_file::{read_whole, write_whole};
 use broker_core::raft::KnownDisks;
 use broker_env::Disk;
-use broker_types::lean::LeanCollect;
 use broker_types::{DirectoryId, NodeId};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -43,5 +42,5 @@ pub(crate) async fn read_voter_disks(
     if json.version != 0 {
         return Err(StorageError::corrupt(&path, format!("unknown version {}", json.version)));
     }
-    Ok(Some((json.own, KnownDisks { peers: json.peers.into_iter().lean_collect(), is_replaced: json.replaced })))
+    Ok(Some((json.own, KnownDisks { peers: json.peers.into_iter().collect(), is_replaced: json.replaced })))
 }

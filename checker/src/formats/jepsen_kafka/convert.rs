@@ -7,7 +7,7 @@ use crate::evidence::context::{Context, SourceNames};
 use crate::evidence::history::{
     Acks, EndTransaction, History, Isolation, Op, OpId, OpKind, Outcome, Poll, Read, Send, SessionId, SimTime, ValueId,
 };
-use broker_types::lean::{LeanCollect, LeanMap, LeanSet};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{NodeId, Offset, TopicIdPartition, Uuid};
 use checker_histories::readers::atoms::{Atom, Names, shortened};
 use checker_histories::readers::edn::{Kind, Value};
@@ -357,7 +357,7 @@ impl<'a> Converter<'a> {
         }
         let finally_read = self.last_start.into_iter().filter(|(key, start)| is_final(*key, *start));
         let ctx = Context {
-            final_reads_reached_end: finally_read.map(|(key, _)| partition(key)).lean_collect(),
+            final_reads_reached_end: finally_read.map(|(key, _)| partition(key)).collect(),
             nodes: BTreeMap::from([(NodeId(-1), "an unknown broker".to_owned())]),
             every_record_is_read: true,
             source: Some(self.names),

@@ -7,7 +7,7 @@ use crate::evidence::summary::Scope;
 use crate::index::Index;
 use crate::registry::{INITIALISED_EPOCHS, ZOMBIE_WRITE};
 use crate::verdict::{CheckResult, KafkaCheckResult};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 
 /// An InitProducerId that succeeded.
 #[derive(Clone, Copy)]
@@ -25,7 +25,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
             inits.entry(&init.transactional_id).or_default().push(Init { at, invoked: op.invoked, returned });
         }
     }
-    inits.values_mut().for_each(|inits| inits.lean_sort_by_key(|init| init.returned));
+    inits.values_mut().for_each(|inits| inits.sort_by_key(|init| init.returned));
     vec![zombies(index, ctx, &inits), epochs(index, ctx, &inits)]
 }
 
@@ -93,7 +93,7 @@ fn epochs(index: &Index<'_>, ctx: &Context, inits: &LeanMap<&str, Vec<Init>>) ->
     };
     for (name, returned) in inits {
         let mut invoked = returned.clone();
-        invoked.lean_sort_by_key(|init| init.invoked);
+        invoked.sort_by_key(|init| init.invoked);
         let mut before = returned.iter().peekable();
         // The highest epoch of each producer id so far, and the operation that returned it.
         let mut highest = LeanMap::new();

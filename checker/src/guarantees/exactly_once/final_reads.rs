@@ -3,7 +3,6 @@
 use crate::evidence::context::Context;
 use crate::evidence::history::{Isolation, ValueId};
 use crate::index::Index;
-use broker_types::lean::LeanSort;
 use broker_types::{Offset, TopicIdPartition};
 
 /// Returns them by offset; `None` if no final read with read_committed reached the end. Without transactions in the
@@ -21,7 +20,7 @@ pub(crate) fn committed(
     polls.peek()?;
     let mut found: Vec<(Offset, ValueId)> =
         polls.flat_map(|poll| &poll.records).filter_map(|read| Some((read.offset, read.value?))).collect();
-    found.lean_sort();
+    found.sort();
     found.dedup();
     Some(found)
 }

@@ -9,7 +9,7 @@ use crate::index::Index;
 use crate::index::groups::{Effect, GroupView};
 use crate::registry::{LOST_OFFSET, STALE_COMMIT};
 use crate::verdict::{CheckResult, KafkaCheckResult, NO_EVIDENCE};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::{Offset, TopicIdPartition};
 
 /// `stale-commit` and `lost-offset`.
@@ -92,7 +92,7 @@ fn generations(index: &Index<'_>, ctx: &Context, group: &GroupView) -> Vec<(SimT
     let assigns = group.assigns.iter();
     let mut all: Vec<_> =
         assigns.filter_map(|at| Some((index.op(*at).returned?, index.assign(*at).generation, *at))).collect();
-    all.lean_sort();
+    all.sort();
     for at in 1..all.len() {
         if all[at].1 < all[at - 1].1 && !ctx.has_deleted_group(&group.name, index.began(ctx, all[at - 1].2), all[at].0)
         {
@@ -128,7 +128,7 @@ fn check_overlaps(
     // What each session got, gave up, polled and committed, in its order.
     let mut events: Vec<u32> = view.polls.iter().chain(&group.assigns).chain(&group.revokes).copied().collect();
     events.extend(done.iter().map(|(at, _)| *at));
-    events.lean_sort();
+    events.sort();
     let offsets: LeanMap<u32, Offset> = done.into_iter().collect();
     let mut begun: LeanMap<SessionId, Option<Offset>> = LeanMap::new();
     let mut ranges = Vec::new();
@@ -167,7 +167,7 @@ fn check_overlaps(
         }
     }
     ranges.retain(|(_, range)| range.from < range.to);
-    ranges.lean_sort_by_key(|(_, range)| (range.from, range.to));
+    ranges.sort_by_key(|(_, range)| (range.from, range.to));
     let reach = index.reach.of(&[Scope::Group(&group.name), Scope::Partition(partition)], NEVER);
     result.case(ctx, reach, ranges.len().saturating_sub(1) as u64);
     let mut furthest: Option<(SessionId, Range)> = None;
@@ -202,7 +202,7 @@ fn check_sources(index: &Index<'_>, ctx: &Context, group: &GroupView, result: &m
     let commits = group.commits.iter().filter(|at| index.op(**at).outcome != Outcome::Fail);
     let mut known: Vec<_> =
         commits.flat_map(|at| &index.commit(*at).offsets).map(|(of, offset)| key(of, *offset)).collect();
-    known.lean_sort();
+    known.sort();
     for at in &group.fetches {
         for (partition, offset) in index.fetch(*at).offsets.iter().filter_map(|(of, offset)| Some((of, (*offset)?))) {
             if known.binary_search(&key(partition, offset)).is_ok() {
@@ -236,7 +236,7 @@ fn check_fetches(
     // The commits that took effect: when, and the one that began last until then.
     let mut done: Vec<(SimTime, SimTime, u32)> =
         commits.iter().filter_map(|(at, _, effect)| Some((effect.done?, index.op(*at).invoked, *at))).collect();
-    done.lean_sort();
+    done.sort();
     for at in 1..done.len() {
         if done[at].1 < done[at - 1].1 {
             (done[at].1, done[at].2) = (done[at - 1].1, done[at - 1].2);

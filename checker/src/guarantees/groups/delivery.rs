@@ -15,7 +15,7 @@ use crate::measures::harms::{Harm, Harms, Why};
 use crate::registry::GROUP_DELIVERY;
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::Offset;
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 
 /// `group-delivery`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context, harms: &mut Harms) -> CheckResult {
@@ -37,7 +37,7 @@ fn passes(index: &Index<'_>, group: &GroupView, view: &PartitionView) -> Vec<(Of
     let commits = group.commits_of(index, view.id).map(|(at, offset, _)| (at, offset));
     let mut all: Vec<_> =
         polls.chain(commits).map(|(at, next)| (next, index.op(at).returned.unwrap_or(NEVER))).collect();
-    all.lean_sort_by_key(|(_, at)| *at);
+    all.sort_by_key(|(_, at)| *at);
     let mut passes: Vec<(Offset, SimTime)> = Vec::new();
     for (next, at) in all {
         passes.truncate(passes.partition_point(|(other, _)| *other <= next));

@@ -22,7 +22,7 @@ use crate::index::groups::GroupView;
 use crate::registry::DOUBLE_OWNERSHIP;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::TopicIdPartition;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 
 /// The time in which a session owns a partition: from the first assignment with it to the first one without it.
 #[derive(Clone, Copy)]
@@ -118,7 +118,7 @@ fn holdings<'a>(index: &Index<'a>, group: &GroupView, alive: &LeanMap<SessionId,
         all.entry(partition).or_default().push(holding);
     }
     for (partition, held) in &mut all {
-        held.lean_sort_by_key(|holding| (holding.from, holding.first));
+        held.sort_by_key(|holding| (holding.from, holding.first));
         set_first_polls(index, *partition, held);
     }
     all
@@ -148,7 +148,7 @@ fn set_first_polls(index: &Index<'_>, partition: TopicIdPartition, held: &mut [H
             polls.push((op.invoked, returned));
         }
     }
-    polls.values_mut().for_each(|polls| polls.lean_sort());
+    polls.values_mut().for_each(|polls| polls.sort());
     for holding in held {
         let polls = &polls[&holding.session];
         let first = polls.partition_point(|(invoked, _)| *invoked < holding.from);
@@ -222,7 +222,7 @@ impl Owned<'_> {
         for (number, holding) in self.held.iter().enumerate() {
             by_session.entry(holding.session).or_default().push(number);
         }
-        by_session.values_mut().for_each(|numbers| numbers.lean_sort_by_key(|number| self.held[*number].first));
+        by_session.values_mut().for_each(|numbers| numbers.sort_by_key(|number| self.held[*number].first));
         for at in commits {
             let op = self.index.op(*at);
             // What the session owns in its own view at that time.

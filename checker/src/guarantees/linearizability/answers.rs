@@ -8,7 +8,7 @@ use crate::evidence::ledger::Reason;
 use crate::index::Index;
 use crate::registry::{CONFIG_ANSWERS, METADATA_ANSWERS};
 use crate::verdict::{CheckResult, KafkaCheckResult};
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, NodeId, TopicId, TopicIdPartition};
 
 /// `metadata-answers` and `config-answers`.
@@ -38,10 +38,10 @@ fn pairs<'a, K: Ord + Copy, V: Ord + Copy>(
     answers: &'a [Answer<K, V>],
 ) -> Vec<[&'a Answer<K, V>; 2]> {
     let mut by_request: Vec<&Answer<K, V>> = answers.iter().collect();
-    by_request.lean_sort_by_key(|answer| index.op(answer.at).invoked);
+    by_request.sort_by_key(|answer| index.op(answer.at).invoked);
     let mut by_return: Vec<(SimTime, &Answer<K, V>)> =
         answers.iter().filter_map(|answer| Some((index.ended(answer.at)?, answer))).collect();
-    by_return.lean_sort_by_key(|(returned, answer)| (*returned, answer.at));
+    by_return.sort_by_key(|(returned, answer)| (*returned, answer.at));
     let mut by_return = by_return.into_iter().peekable();
     let mut known: LeanMap<K, &Answer<K, V>> = LeanMap::new();
     let mut pairs = Vec::new();

@@ -6,7 +6,7 @@ use crate::evidence::ledger::Reason;
 use crate::index::Index;
 use crate::registry::LOG_START;
 use crate::verdict::{CheckResult, KafkaCheckResult};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::{NodeId, Offset};
 
 /// `l4-log-start`. A broker writes the log start to disk only periodically, so that it may be lower after a restart.
@@ -22,11 +22,11 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
                 returned.push((time, poll.broker, start, *at));
             }
         }
-        returned.lean_sort();
+        returned.sort();
         let mut returned = returned.into_iter().peekable();
         let mut highest: LeanMap<NodeId, (Offset, u32)> = LeanMap::new();
         let mut polls = view.polls.clone();
-        polls.lean_sort_by_key(|at| index.op(*at).invoked);
+        polls.sort_by_key(|at| index.op(*at).invoked);
         for at in &polls {
             let (op, poll) = index.poll(*at);
             let Some(start) = poll.log_start else { continue };

@@ -6,7 +6,6 @@ use crate::index::Index;
 use crate::registry::STALE_POLL;
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::Offset;
-use broker_types::lean::LeanSort;
 
 /// `stale-poll`. An empty response is legal, because a broker may fill it with other partitions first. Its high
 /// watermark must cover everything that acks=all acknowledged before the fetch.
@@ -24,12 +23,12 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
                 acked.push((returned, offset, *at));
             }
         }
-        acked.lean_sort();
+        acked.sort();
         let mut highest: Option<(Offset, SimTime, u32)> = None;
         let mut count = 0;
         let mut polls = view.polls.clone();
         polls.retain(|at| !index.poll(*at).1.is_from_follower);
-        polls.lean_sort_by_key(|at| index.op(*at).invoked);
+        polls.sort_by_key(|at| index.op(*at).invoked);
         for at in polls {
             let (op, poll) = index.poll(at);
             while let Some((returned, offset, send)) = acked.get(count).filter(|(returned, ..)| *returned < op.invoked)

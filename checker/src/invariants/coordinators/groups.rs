@@ -3,7 +3,7 @@
 use crate::evidence::cite;
 use crate::findings::{Findings, Source};
 use crate::registry::{COMMIT_FENCING, CheckInfo, GROUP_EPOCH_MONOTONE, SINGLE_OWNER, STABLE_GROUP};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::observation::{GroupChanged, MemberChanged, OffsetCommitted};
 use broker_types::{GroupId, GroupState, LeaderEpoch, MemberId, TopicIdPartition};
 
@@ -189,7 +189,7 @@ impl Group {
             }
             let sorted = |partitions: &[TopicIdPartition]| {
                 let mut sorted = partitions.to_vec();
-                sorted.lean_sort();
+                sorted.sort();
                 sorted
             };
             if sorted(assigned) != sorted(target) && !(self.given_epoch == Some(self.epoch) && target.is_empty()) {

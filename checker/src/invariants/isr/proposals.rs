@@ -6,7 +6,7 @@ use crate::findings::{Findings, Source};
 use crate::invariants::replication::replica_set::ReplicaSet;
 use crate::registry::{ISR_COMPLETE, ISR_PROPOSAL};
 use crate::verdict::about;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::observation::{BrokerRegistered, IsrCommitted, IsrProposed, PartitionChanged};
 use broker_types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, TopicIdPartition};
 use std::collections::VecDeque;
@@ -37,7 +37,7 @@ pub(crate) struct Proposals {
 
 fn sorted(isr: &[NodeId]) -> Vec<NodeId> {
     let mut isr = isr.to_vec();
-    isr.lean_sort();
+    isr.sort();
     isr
 }
 

@@ -7,7 +7,7 @@ use crate::evidence::conditions::VoterList;
 use crate::evidence::health::Process;
 use crate::evidence::history::SimTime;
 use crate::findings::{Findings, Source};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::{LeaderEpoch, NodeId, Observation, TopicIdPartition};
 use std::time::Duration;
 
@@ -161,7 +161,7 @@ impl Recovery {
                 is_follower.then_some(self.votes_since(voter)?.max(connected))
             };
             let mut times: Vec<SimTime> = voters.iter().filter_map(supports).collect();
-            times.lean_sort();
+            times.sort();
             since = since.max(*times.get(voters.len() / 2)?);
 
             // A leader that is being removed resigns soon.

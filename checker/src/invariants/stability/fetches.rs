@@ -5,7 +5,6 @@ use crate::log_history::log::{End, Log, Span};
 use crate::log_history::replica::Horizons;
 use crate::log_history::tree::BatchIdentity;
 use broker_types::Offset;
-use broker_types::lean::LeanSort;
 
 /// Whether a transaction holds back the last stable offset of every replica with this log.
 fn is_binding(span: &Span, horizons: Horizons, log_start: Offset, high_watermark: Offset) -> bool {
@@ -90,7 +89,7 @@ pub(super) fn unstable_batch(log: Log<'_>, horizons: Horizons, fetched: &Fetched
 /// Returns why a consumer would keep aborted records, or drop others. The list may go beyond the returned records, as in Kafka.
 pub(super) fn wrong_aborted(log: Log<'_>, _: Horizons, fetched: &FetchedPartition) -> Option<String> {
     let mut listed = fetched.aborted.clone();
-    listed.lean_sort();
+    listed.sort();
     for &(producer, last) in &fetched.batches {
         let Some(Span { first, end: End::Marker { at: marker, commits: Some(false) }, .. }) =
             log.transaction_at(producer, last + 1)

@@ -19,7 +19,6 @@ pub(super) use cluster::Cluster;
 
 use super::spans::{BACKOFF, Span, gaps, joined, length};
 use crate::account::{Claim, Link, LinkKind, Why};
-use broker_types::lean::LeanSort;
 use std::time::Duration;
 
 /// Events that are this close belong together.
@@ -185,9 +184,9 @@ impl Reason {
     fn add_causes(&self, why: &mut Why, position: usize) {
         let mut causes: Vec<&Reason> = self.because.iter().collect();
         causes.retain(|cause| cause.is_shown());
-        causes.lean_sort_by_key(|cause| std::cmp::Reverse(length(cause.span)));
+        causes.sort_by_key(|cause| std::cmp::Reverse(length(cause.span)));
         causes.truncate(MOST_CAUSES);
-        causes.lean_sort_by_key(|cause| (cause.span.0, cause.kind as u8));
+        causes.sort_by_key(|cause| (cause.span.0, cause.kind as u8));
         causes.dedup();
 
         for cause in causes {

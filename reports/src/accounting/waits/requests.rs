@@ -4,7 +4,6 @@ use super::cluster::{Hosts, How};
 use super::{BACKOFF, Cluster, End, INSTANT, Reason, Timer};
 use crate::account::{Activity, Claim, Delay, LinkKind, Target};
 use crate::accounting::spans::{Span, joined, overlap};
-use broker_types::lean::LeanSort;
 use broker_types::{CoordinatorKind, ErrorCode, NodeId, TopicIdPartition};
 use checker::Conditions;
 use std::cmp::Reverse;
@@ -64,7 +63,7 @@ impl Cluster<'_> {
         let delays = self.timeline.client_delays.iter().take_while(|delay| delay.from < window.1);
         let delays = delays.filter(|delay| delay.to > window.0 && hosts.contains(&delay.client));
         let mut ranked: Vec<_> = delays.filter_map(|delay| Some((self.rank(delay, need, wait_end)?, delay))).collect();
-        ranked.lean_sort_by_key(|(rank, delay)| (*rank, Reverse(delay.to.min(window.1) - delay.from.max(window.0))));
+        ranked.sort_by_key(|(rank, delay)| (*rank, Reverse(delay.to.min(window.1) - delay.from.max(window.0))));
 
         for (_, delay) in &ranked {
             all.explain_rest(&|rest| Vec::from_iter(self.explain_delay(delay, rest).filter(Reason::is_explained)));

@@ -7,7 +7,7 @@ use crate::account::Claim;
 use crate::accounting::digests::Phase;
 use crate::accounting::spans::{Span, of_op, overlap};
 use broker_types::TransactionState::{Ongoing, PrepareAbort, PrepareCommit, PrepareEpochFence};
-use broker_types::lean::{LeanSet, LeanSort};
+use broker_types::lean::LeanSet;
 use broker_types::{CoordinatorKind, TopicIdPartition};
 use checker::{Isolation, Op, OpKind, SessionId};
 use std::time::Duration;
@@ -67,7 +67,7 @@ impl Cluster<'_> {
         let mut phases: Vec<&Phase> = self.phases().filter(|phase| overlap(phase.span, window).is_some()).collect();
         phases.retain(|phase| phase.fact.partitions.contains(&id));
         phases.retain(|phase| owner.is_none_or(|owner| owner == phase.fact.transactional_id.as_str()));
-        phases.lean_sort_by_key(|phase| phase.span.0);
+        phases.sort_by_key(|phase| phase.span.0);
 
         let mut all = Reason::wait(window, String::new());
         for phase in phases {

@@ -1,7 +1,6 @@
 //! What the instances of a command print.
 
 use crate::services::member::Member;
-use broker_types::lean::LeanSort;
 use checker::SimTime;
 use reports::guests::Printed;
 use scenarios_program::secrets;
@@ -156,7 +155,7 @@ impl Printing {
         (0..self.open.len()).for_each(|instance| self.end_line(instance));
         (guests.output, guests.output_dropped) =
             (self.first.iter().chain(&self.last).map(Line::printed).collect(), self.dropped);
-        guests.output.lean_sort_by_key(|line| line.at);
+        guests.output.sort_by_key(|line| line.at);
         guests.hosts = self.names;
         self.log
     }

@@ -3,7 +3,7 @@
 //! Healthy programs make unsupported calls and look up names, too. A notice is therefore harmless once the command has got a record
 //! acknowledged after it, unless it is about a limit.
 
-use broker_types::lean::{LeanSet, LeanSort};
+use broker_types::lean::LeanSet;
 use sim_guest::{Failure, Notice};
 use std::path::PathBuf;
 
@@ -107,7 +107,7 @@ impl Notices {
         let wanted = self.all.iter().rev().filter(|(notice, is_harmless)| is_wanted(notice, *is_harmless));
         let mut wanted: Vec<&Notice> = wanted.map(|(notice, _)| notice).collect();
         // Limits come first, and then the latest.
-        wanted.lean_sort_by_key(|notice| !matches!(notice, Notice::Limit(_)));
+        wanted.sort_by_key(|notice| !matches!(notice, Notice::Limit(_)));
         let more = (wanted.len() > NAMED).then(|| format!("run.json has {} more", wanted.len() - NAMED));
         let parts: Vec<String> = wanted.iter().take(NAMED).map(ToString::to_string).chain(more).collect();
         (!parts.is_empty()).then(|| parts.join("; "))

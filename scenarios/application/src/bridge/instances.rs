@@ -3,7 +3,6 @@
 use super::instance::Command;
 use crate::simulated::{Member, Role};
 use crate::{Activity, ClientSetup, Ending, Exit, Output, Stop};
-use broker_types::lean::LeanSort;
 use scenarios_runner::cluster::mailbox::{BridgeMailbox, OutsideFault};
 use sim::SimTime;
 use std::time::Duration;
@@ -190,7 +189,7 @@ impl Commands {
     pub(crate) fn finish(&mut self, activity: &mut Activity) {
         activity.instance = self.decisive();
         activity.survived = self.0.iter_mut().flat_map(|command| std::mem::take(&mut command.survived)).collect();
-        activity.survived.lean_sort_by_key(|(at, ..)| *at);
+        activity.survived.sort_by_key(|(at, ..)| *at);
         self.0[activity.instance].finish(activity);
     }
 }

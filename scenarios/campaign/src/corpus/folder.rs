@@ -9,7 +9,7 @@
 
 use super::pool::{Entry, Pool};
 use broker_types::lean::Entry::{Occupied, Vacant};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use reports::reach::Signals;
 use scenarios_file::{ClientKind, MAX_FILE_BYTES};
 use serde::{Deserialize, Serialize};
@@ -98,7 +98,7 @@ impl Corpus {
         paths.retain(|path| {
             is_toml(path) && path.is_file() && !path.file_name().unwrap_or_default().to_string_lossy().starts_with('.')
         });
-        paths.lean_sort();
+        paths.sort();
         paths.iter().try_for_each(|path| corpus.read(path))?;
         Ok(corpus)
     }

@@ -1,7 +1,7 @@
 //! Which runs a campaign has.
 
 use crate::swarm;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::planted::Bug;
 use scenarios_file::Software;
 use scenarios_file::{CatalogEntry, Scenario};
@@ -246,6 +246,6 @@ pub fn interleaved(entries: impl Iterator<Item = CatalogEntry>) -> Vec<String> {
         *round += 1;
         names.push((*round, entry.name));
     }
-    names.lean_sort_by_key(|(round, _)| *round);
+    names.sort_by_key(|(round, _)| *round);
     names.into_iter().map(|(_, name)| name).collect()
 }

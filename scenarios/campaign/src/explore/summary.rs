@@ -5,7 +5,6 @@ mod requirements;
 use super::record::Problem;
 use super::{Done, Identity, Plan, Record};
 use crate::rerun::Compared;
-use broker_types::lean::LeanSort;
 use checker::{RequirementKind, Verdict};
 use reports::account::{Accounts, Sample};
 use reports::campaign::FaultRuns;
@@ -357,9 +356,8 @@ impl Summary {
         };
         let sorted = |groups: &mut dyn Iterator<Item = &Failure>| {
             let mut groups: Vec<FailureReport> = groups.map(failure).collect();
-            groups.lean_sort_by_key(|group| {
-                (group.check.starts_with(reports::kinds::KNOWN), std::cmp::Reverse(group.count))
-            });
+            groups
+                .sort_by_key(|group| (group.check.starts_with(reports::kinds::KNOWN), std::cmp::Reverse(group.count)));
             groups
         };
         let mut remarks = Vec::new();

@@ -14,7 +14,6 @@ pub use store::{Results, Store};
 
 use crate::explore::worker::{Job, Workers};
 use crate::explore::{Named, Record, seed_of};
-use broker_types::lean::LeanSort;
 use checker::Verdict;
 use scenarios_apache::{Apache, Mutant};
 use scenarios_spec::RunSpec;
@@ -114,7 +113,7 @@ impl Selection {
         let reached = all.iter().filter(|mutant| count(mutant.side) > 0);
         let mut chosen: Vec<Mutant> =
             reached.filter(|mutant| self.sample.is_none() || is_rarer(mutant)).cloned().collect();
-        chosen.lean_sort_by_key(|mutant| seed_of(campaign, xxh3_64(mutant.name.as_bytes())));
+        chosen.sort_by_key(|mutant| seed_of(campaign, xxh3_64(mutant.name.as_bytes())));
         chosen.truncate(self.sample.unwrap_or(usize::MAX));
         chosen
     }
@@ -199,7 +198,7 @@ impl Campaign {
         let mut reaching: Vec<(&Named, &Control)> =
             self.scenarios.iter().filter_map(|named| Some((named, results.controls.get(&named.named)?))).collect();
         reaching.retain(|(_, control)| control.problem.is_none() && control.sides.contains(&mutant.side));
-        reaching.lean_sort_by_key(|(_, control)| control.events);
+        reaching.sort_by_key(|(_, control)| control.events);
         reaching.truncate(self.most_scenarios);
 
         let mutated = self.kafka.with_mutant(mutant).0;

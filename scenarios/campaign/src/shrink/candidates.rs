@@ -1,6 +1,5 @@
 //! The ways to make a scenario smaller. Candidates may be invalid: the parser decides.
 
-use broker_types::lean::LeanSort;
 use scenarios_file::{ClientKind, Field, Node, Scenario, SimDuration, Step, Target, Trigger};
 use std::time::Duration;
 
@@ -138,7 +137,7 @@ pub(super) fn ending_after(scenario: &Scenario, times: impl IntoIterator<Item = 
 /// Runs that leave out most or half of the time before a step.
 pub(super) fn earlier(scenario: &Scenario) -> Vec<Scenario> {
     let mut times: Vec<Duration> = scenario.steps.iter().filter_map(time_of).chain([Duration::ZERO]).collect();
-    times.lean_sort();
+    times.sort();
     let mut candidates = Vec::new();
     for (&from, &to) in times.iter().zip(&times[1..]) {
         let gap = (to - from).as_secs();

@@ -1,7 +1,6 @@
 //! Draws a workload, step or nemesis from the schema of scenario files, and lets the parser check it.
 
 use super::values::{Field, Values};
-use broker_types::lean::LeanSort;
 use scenarios_file::Scenario;
 use serde_json::Value as Schema;
 use std::sync::LazyLock;
@@ -125,7 +124,7 @@ impl Word {
             if is_required { required.extend(entry) } else { optional.extend(entry) }
         }
         // Other arguments are only valid next to these.
-        optional.lean_sort_by_key(|(name, _)| ["topic", "group", "protocol"].map(|first| name != first));
+        optional.sort_by_key(|(name, _)| ["topic", "group", "protocol"].map(|first| name != first));
         (required, optional)
     }
 }

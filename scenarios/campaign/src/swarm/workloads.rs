@@ -7,7 +7,6 @@ use super::safety::Safety;
 use super::settings;
 use super::themes::{Theme, choices};
 use super::values::Values;
-use broker_types::lean::LeanSort;
 use scenarios_file::Scenario;
 
 /// Workloads that read their own records as their state: the field that names their topic, and a topic just for them.
@@ -21,7 +20,7 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, them
 
     let mut words = grammar::workloads();
     // Consumers come last, so that they can read the topics that other workloads add.
-    words.lean_sort_by_key(|word| word.name == "consume");
+    words.sort_by_key(|word| word.name == "consume");
     for word in words {
         let count = match word.name {
             "produce" => dice.of([1, 1, 2, 3]),

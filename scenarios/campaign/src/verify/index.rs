@@ -2,7 +2,6 @@
 //! what one finds.
 
 use crate::explore::Record;
-use broker_types::lean::LeanSort;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -121,7 +120,7 @@ impl Index {
         let mut all: Vec<(u64, &Entry)> = (0..self.scenarios.len()).map(score).zip(&self.scenarios).collect();
         all.retain(|(score, _)| *score > 0);
         // An old failure costs the gate many runs.
-        all.lean_sort_by_key(|(score, entry)| (std::cmp::Reverse(*score), entry.failed));
+        all.sort_by_key(|(score, entry)| (std::cmp::Reverse(*score), entry.failed));
         all.into_iter().map(|(_, entry)| entry.name.as_str()).collect()
     }
 }

@@ -1,14 +1,14 @@
 //! `trial bench`.
 
 use crate::cli::{BenchArgs, Common, Format};
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use scenarios_runner::bench::{Figures, beside_idle_partitions, measure};
 use serde_json::json;
 use std::io::Write;
 use std::process::ExitCode;
 
 fn median(mut values: Vec<f64>) -> f64 {
-    values.lean_sort_by(f64::total_cmp);
+    values.sort_by(f64::total_cmp);
     values[values.len() / 2]
 }
 
@@ -80,7 +80,7 @@ pub(super) fn bench(args: &BenchArgs, common: &Common) -> ExitCode {
             outln!();
             outln!("CPU time of the produce requests by layer:");
             let mut by_share: Vec<_> = layers.iter().collect();
-            by_share.lean_sort_by(|left, right| right.1.total_cmp(left.1));
+            by_share.sort_by(|left, right| right.1.total_cmp(left.1));
             for (layer, share) in by_share {
                 outln!("{:>9.1}%  {layer}", share * 100.0);
             }

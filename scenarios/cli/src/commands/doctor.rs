@@ -2,7 +2,6 @@
 
 use super::explore::{jobs, select};
 use crate::cli::{Common, DoctorArgs, Format};
-use broker_types::lean::LeanSort;
 use checker::RequirementKind::Determinism;
 use checker::Requirements;
 use scenarios_application::Finished;
@@ -62,7 +61,7 @@ pub(super) fn doctor(args: &DoctorArgs, common: &Common) -> ExitCode {
             }
         }
     });
-    pairs.lean_sort_by(|a, b| (&a.scenario, a.seed).cmp(&(&b.scenario, b.seed)));
+    pairs.sort_by(|a, b| (&a.scenario, a.seed).cmp(&(&b.scenario, b.seed)));
     let equal = pairs.iter().filter(|pair| pair.difference.is_none()).count();
     if text {
         outln!("{equal} of {} runs were the same in another process", pairs.len());

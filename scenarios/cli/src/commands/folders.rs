@@ -1,6 +1,5 @@
 //! Searches a folder that the command line names.
 
-use broker_types::lean::LeanSort;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -25,6 +24,6 @@ pub(super) fn files_below(root: &Path, is_wanted: &dyn Fn(&Path) -> bool) -> io:
             }
         }
     }
-    files.lean_sort();
+    files.sort();
     Ok(files)
 }

@@ -2,7 +2,6 @@
 
 use super::NOTHING_SELECTED;
 use crate::cli::{Common, Format};
-use broker_types::lean::LeanSort;
 use reports::text::counted;
 use scenarios_file::CatalogEntry;
 use std::io::Write;
@@ -28,9 +27,7 @@ const REGRESSIONS: &str = "regressions";
 pub(super) fn list(folder: Option<&str>, tags: &[String], common: &Common) -> ExitCode {
     let mut entries = scenarios_file::list_catalog();
     let mut folders: Vec<String> = entries.iter().map(|entry| folder_of(entry).to_owned()).collect();
-    folders.lean_sort_by_key(|name| {
-        (FOR_USERS.iter().position(|first| first == name).unwrap_or(usize::MAX), name.clone())
-    });
+    folders.sort_by_key(|name| (FOR_USERS.iter().position(|first| first == name).unwrap_or(usize::MAX), name.clone()));
     folders.dedup();
 
     entries.retain(|entry| {

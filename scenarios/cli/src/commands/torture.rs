@@ -5,7 +5,6 @@ use super::progress;
 use super::signals::signals;
 use crate::cli::{CheckArgs, Common, Progress as Show, TortureArgs};
 use broker_security::ClientSettings;
-use broker_types::lean::LeanSort;
 use clap::ValueEnum;
 use reports::text::{number, seconds};
 use scenarios_runner::torture::{self, Kind, Plan, Progress, Recording};
@@ -23,7 +22,7 @@ pub(super) fn torture(args: &TortureArgs, common: &Common) -> ExitCode {
         return ExitCode::from(super::USAGE);
     }
     let mut workloads = args.workload.clone();
-    workloads.lean_sort();
+    workloads.sort();
     workloads.dedup();
     if workloads.is_empty() {
         workloads = Kind::value_variants().to_vec();

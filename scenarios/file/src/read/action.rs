@@ -12,7 +12,6 @@ use crate::grammar::values::predicate::{Predicate, Subject};
 use crate::grammar::values::quantity::SimDuration;
 use crate::grammar::values::target::Target;
 use crate::suggestions;
-use broker_types::lean::LeanSort;
 
 /// Finds the one action of a step or nemesis. Reports an error if there is none or more than one.
 fn one_action<'a>(
@@ -22,7 +21,7 @@ fn one_action<'a>(
 ) -> Option<(&'static str, Value<'a>)> {
     let mut present: Vec<(&'static str, Value<'a>)> =
         words.clone().filter_map(|word| Some((word, fields.get(word)?))).collect();
-    present.lean_sort_by_key(|(_, value)| value.key_span.start);
+    present.sort_by_key(|(_, value)| value.key_span.start);
     if let [(first, _), (second, value), ..] = present.as_slice() {
         let message = format!("a {table} has one action, and this one has two: `{first}` and `{second}`");
         let error = Diagnostic::new(DiagnosticKind::Shape, Some(value.key_span.clone()), message);

@@ -12,7 +12,6 @@ use crate::grammar::client_kind::ClientKind;
 use crate::grammar::cluster::Config;
 use crate::grammar::kafka_configs::{ConfigScope, check_value};
 use crate::grammar::scenario::Scenario;
-use broker_types::lean::LeanCollect;
 use std::ops::Range;
 use toml::de::{DeTable, DeValue};
 
@@ -69,7 +68,7 @@ pub fn config_warnings(scenario: &Scenario) -> Vec<String> {
     // Apache Kafka receives every key.
     if scenario.cluster.software.apache.is_none() {
         let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string()));
-        let warnings = broker_node::Config::warnings(&properties.lean_collect());
+        let warnings = broker_node::Config::warnings(&properties.collect());
         lines.extend(warnings.iter().map(|line| line.replace("no effect here", "no effect on our broker")));
     }
 

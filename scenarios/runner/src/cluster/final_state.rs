@@ -3,7 +3,7 @@
 use super::Cluster;
 use crate::node_names::METADATA_FOLDER;
 use crate::observers::files::replica_files::{add_preallocated_indexes, cleaned, named, read_replica};
-use broker_types::lean::{LeanCollect, LeanMap};
+use broker_types::lean::LeanMap;
 use broker_types::{NodeId, Offset, TopicIdPartition};
 use checker::{BrokerEnd, Canary, ControllerEnd, Convergence, EndState, ImageEnd, PartitionEnd, Registration};
 use std::collections::BTreeMap;
@@ -202,7 +202,7 @@ fn images(cluster: &Cluster) -> Vec<ImageEnd> {
             };
             (id, registration)
         });
-        Some(ImageEnd { node: *node, end: image.end().offset, partitions: partitions.lean_collect() })
+        Some(ImageEnd { node: *node, end: image.end().offset, partitions: partitions.collect() })
     });
     known.collect()
 }

@@ -1,7 +1,7 @@
 //! Which consumers are members of the groups. Faults change this while the run goes on.
 
 use broker_env::watch;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use checker::{SessionId, SimTime};
 use scenarios_file::{NemesisRule, Scenario};
 use std::sync::{Mutex, MutexGuard};
@@ -72,7 +72,7 @@ pub(crate) fn planned_with(scenario: &Scenario, more: u32) -> Vec<(usize, Order)
             seen.push(group.group);
         }
     }
-    planned.lean_sort_by_key(|(_, order)| *order == Order::StayOutside);
+    planned.sort_by_key(|(_, order)| *order == Order::StayOutside);
     planned
 }
 

@@ -29,7 +29,7 @@ pub use state::view::{PartitionView, View};
 use crate::node_names::{METADATA_FOLDER, log_dir, node_name};
 use crate::observers::files::metadata_disks::MetadataDisks;
 use broker_node::{Config, MetadataView};
-use broker_types::lean::{LeanCollect, LeanMap, LeanSet};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{Decided, HighWatermark, ReplicaState, SnapshotLoaded, SnapshotWritten};
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
 use broker_wire::records::control::VoterListener;
@@ -483,7 +483,7 @@ impl Cluster {
         }
 
         let racks =
-            hosts.keys().filter_map(|node| Some((*node, scenario.cluster.rack_of(*node)?.to_owned()))).lean_collect();
+            hosts.keys().filter_map(|node| Some((*node, scenario.cluster.rack_of(*node)?.to_owned()))).collect();
         let voters = scenario.cluster.controller_ids().collect();
 
         let cluster = Cluster { world, hosts, racks, voters, shared, requests: RequestFaults::default(), inbox };
@@ -578,7 +578,7 @@ pub fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, String>
         _ => "controller",
     };
     let mut properties: BTreeMap<String, String> =
-        cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).lean_collect();
+        cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect();
     for (key, value) in [
         ("offsets.topic.num.partitions", cluster.offsets_partitions().to_string()),
         ("offsets.topic.replication.factor", cluster.offsets_replicas().to_string()),

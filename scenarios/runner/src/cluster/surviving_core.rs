@@ -1,7 +1,6 @@
 //! With `heal = "core"`, only a random core of nodes runs after the faults: enough of them to serve every partition.
 
 use super::Cluster;
-use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, TopicIdPartition};
 use rand_core::Rng;
 use std::collections::BTreeSet;
@@ -32,7 +31,7 @@ pub fn draw(cluster: &Cluster, spare: usize) -> BTreeSet<NodeId> {
         };
         data.flat_map(|(_, state)| needed(&state.isr, &state.eligible)).collect()
     });
-    let mut core: BTreeSet<NodeId> = order.iter().copied().lean_collect();
+    let mut core: BTreeSet<NodeId> = order.iter().copied().collect();
     let mut brokers = spare;
     for node in order {
         let is_broker = node.0 <= 100;

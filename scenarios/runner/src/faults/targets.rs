@@ -3,7 +3,6 @@
 use super::Faults;
 use crate::cluster::PartitionView;
 use crate::node_names::node_name;
-use broker_types::lean::LeanSort;
 use broker_types::{CoordinatorKind, NodeId, TopicPartition};
 use rand_core::Rng;
 use scenarios_file::{FIRST_CONTROLLER_ID, Partition, Target, Targets, broker_id};
@@ -61,7 +60,7 @@ impl Faults<'_> {
             Target::EventNode => self.event_node.into_iter().collect(),
             Target::Rest | Target::Clients | Target::Service(_) => Vec::new(),
         };
-        nodes.lean_sort();
+        nodes.sort();
         nodes
     }
 

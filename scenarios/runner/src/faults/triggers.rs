@@ -2,7 +2,6 @@
 
 use super::Faults;
 use crate::cluster::state::events::Happened;
-use broker_types::lean::LeanCollect;
 use futures_util::future::select;
 use scenarios_file::{DISK_POINTS, Event, EventKind, Trigger};
 use sim::SimTime;
@@ -60,7 +59,7 @@ impl Faults<'_> {
 
     pub(super) fn watch_events(&self) {
         let batches = self.rotting.iter().any(|rot| rot.awaits_batch).then_some(APPENDED);
-        let watched = self.listening.iter().map(|(_, on)| on.event).chain(batches).lean_collect();
+        let watched = self.listening.iter().map(|(_, on)| on.event).chain(batches).collect();
         let of_disks = self.listening.iter().filter(|(_, on)| matches!(on.event, EventKind::Disk(_)));
         let files = of_disks.map(|(_, on)| (on.event, on.file.clone().unwrap_or_default())).collect();
         self.cluster.shared.events(|events| (events.watched, events.watched_files) = (watched, files));

@@ -4,7 +4,6 @@
 
 use super::{Due, ENDING, Faults, Fired};
 use crate::node_names::node_name;
-use broker_types::lean::LeanSort;
 use broker_types::{NodeId, TopicIdPartition};
 use scenarios_file::{Action, FIRST_CONTROLLER_ID, METADATA_VERSION};
 use sim::SimTime;
@@ -168,7 +167,7 @@ impl Faults<'_> {
         }
 
         // The other features depend on it.
-        levels.lean_sort_by_key(|(name, _)| name != METADATA_VERSION);
+        levels.sort_by_key(|(name, _)| name != METADATA_VERSION);
         let names: Vec<String> = levels.iter().map(|(name, level)| format!("{name} to {level}")).collect();
         let record = self.record(step, reports::text::list(&names));
         let (admin, (done, answer)) = (self.scene.client(self.admin.clone(), "admin").admin(), oneshot::channel());

@@ -2,7 +2,7 @@
 
 use super::Recorder;
 use broker_types::TopicId;
-use broker_types::lean::{LeanCollect, LeanMap, LeanSet};
+use broker_types::lean::{LeanMap, LeanSet};
 use checker::{History, OpKind, SessionId, SimTime};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ impl Recorder {
                 |kind: &OpKind| matches!(kind, OpKind::Send(send) if topics.contains(&send.partition.topic));
             let sessions: LeanSet<_> =
                 inner.history.ops.iter().filter(|op| is_wanted(&op.kind)).map(|op| op.session).collect();
-            sessions.iter().filter_map(|session| Some(inner.clients.get(session)?.to_string())).lean_collect()
+            sessions.iter().filter_map(|session| Some(inner.clients.get(session)?.to_string())).collect()
         })
     }
 

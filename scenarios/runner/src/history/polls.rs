@@ -1,7 +1,7 @@
 //! Equal polls without records. A consumer of hundreds of idle partitions makes a million of them in a minute.
 
 use broker_types::TopicIdPartition;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use checker::{Op, OpId, OpKind, Outcome, Poll, SessionId, SimTime};
 
 /// How long one poll can stand for all that follow it.
@@ -58,7 +58,7 @@ impl Repeated {
             self.end(*key);
         }
         // Rows end in any order, and several can belong between the same two operations.
-        self.ends.lean_sort_by_key(|(at, end)| (*at, end.returned));
+        self.ends.sort_by_key(|(at, end)| (*at, end.returned));
         // The history is large, so this merges in place, from the back. The copies only make room.
         let mut unmoved = ops.len();
         ops.extend(self.ends.iter().map(|(_, end)| end.clone()));

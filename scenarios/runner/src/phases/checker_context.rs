@@ -5,7 +5,6 @@ use crate::cluster::{Behavior, properties};
 use crate::faults::nemesis::Schedule;
 use crate::node_names::node_name;
 pub(super) use crate::partition_rules::{coordinators_topic, partition};
-use broker_types::lean::LeanCollect;
 use broker_types::observation::CoordinatorKind;
 use checker::{Allowed, Cleanup, Context, CoordinatorTimers, TransactionVersion};
 use scenarios_file::{Action, Allowed as FileAllowed, Scenario, Workload};
@@ -21,7 +20,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule, behavior: &Behav
             FileAllowed::None => Allowed::None,
             FileAllowed::StaleReads => Allowed::StaleReads,
         },
-        nodes: scenario.cluster.node_ids().map(|node| (node, node_name(node))).lean_collect(),
+        nodes: scenario.cluster.node_ids().map(|node| (node, node_name(node))).collect(),
         voters: scenario.cluster.controller_ids().collect(),
         patience: time_limits::patience(scenario, Duration::ZERO, behavior.fetch_backoffs),
         pace: time_limits::pace(scenario)

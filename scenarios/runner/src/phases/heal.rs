@@ -7,7 +7,6 @@ use super::{checker_context, time_limits};
 use crate::cluster::{self, Cluster};
 use crate::faults::Faults;
 use broker_types::NodeId;
-use broker_types::lean::LeanCollect;
 use checker::{Rule, Unrecovered};
 use futures_util::future::select;
 use scenarios_file::{Heal, Scenario};
@@ -157,7 +156,7 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
 /// The nodes that run after the faults: all of them, or a random core that is large enough.
 fn core(cluster: &Cluster, scenario: &Scenario) -> BTreeSet<NodeId> {
     match scenario.run.heal {
-        Heal::All => cluster.hosts.keys().copied().lean_collect(),
+        Heal::All => cluster.hosts.keys().copied().collect(),
         Heal::Core => {
             let scenario = &scenario.most_demanding();
             let topics = scenario.topics.iter().map(|topic| checker_context::partition(scenario, Some(topic)));

@@ -13,7 +13,7 @@ use crate::workloads::{self, LONGEST_READ, Scene};
 use broker_client::{Client, NewTopic};
 use broker_env::{SharedEnv, TokioEnv, watch};
 use broker_security::{ClientSettings, Connector};
-use broker_types::lean::{LeanCollect, LeanSet};
+use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, TopicId, TopicIdPartition, TopicName};
 use checker::{Context, History, PartitionRules, SimTime, TransactionVersion, WhiteBox};
 use rand_core::Rng;
@@ -156,7 +156,7 @@ impl<'a> Torture<'a> {
                 ..PartitionRules::default()
             },
             transaction_version: TransactionVersion(u8::try_from(client.transaction_version()).unwrap_or(0)),
-            nodes: cluster.nodes.keys().map(|node| (*node, format!("broker-{node}"))).lean_collect(),
+            nodes: cluster.nodes.keys().map(|node| (*node, format!("broker-{node}"))).collect(),
             conserved_total: totals.reduce(|a, b| a + b),
             ..Context::default()
         };
@@ -278,7 +278,7 @@ impl<'a> Torture<'a> {
                 eprintln!("trial: topic {} could not be deleted: {error}", topic.name);
             }
         }
-        let groups: BTreeSet<String> = self.scenario.memberships().map(|(_, group)| group.group).lean_collect();
+        let groups: BTreeSet<String> = self.scenario.memberships().map(|(_, group)| group.group).collect();
         for group in groups {
             // The group does not exist if its members never started.
             let _ = admin.delete_group(&group.as_str().into()).await;

@@ -1,7 +1,7 @@
 //! How the leader of a classic group distributes the partitions.
 
 use super::subscription::Subscription;
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{MemberId, TopicName, TopicPartition};
 use std::sync::Arc;
 
@@ -59,7 +59,7 @@ type Assigned = Vec<LeanSet<TopicPartition>>;
 fn range(members: &[Member], partitions: &LeanMap<TopicName, i32>) -> Assigned {
     let mut order: Vec<usize> = (0..members.len()).collect();
     // Static members come first, by their lasting id, so that a restart does not move partitions.
-    order.lean_sort_by_key(|at| (members[*at].instance.is_none(), &members[*at].instance, &members[*at].id));
+    order.sort_by_key(|at| (members[*at].instance.is_none(), &members[*at].instance, &members[*at].id));
     let mut assigned = vec![LeanSet::new(); members.len()];
     for (topic, count) in partitions {
         let readers: Vec<usize> = order.iter().copied().filter(|at| members[*at].reads(topic)).collect();
@@ -141,7 +141,7 @@ fn balance(members: &[Member], assigned: &mut Assigned) {
 
 fn next_move(members: &[Member], assigned: &Assigned) -> Option<(usize, usize, TopicPartition)> {
     let mut order: Vec<usize> = (0..members.len()).collect();
-    order.lean_sort_by_key(|at| std::cmp::Reverse(assigned[*at].len()));
+    order.sort_by_key(|at| std::cmp::Reverse(assigned[*at].len()));
     order.into_iter().find_map(|from| {
         assigned[from].iter().rev().find_map(|partition| {
             let to = least_loaded(members, assigned, &partition.topic)?;

@@ -15,7 +15,7 @@ use super::requests::{Ask, Identity, Output, error_of, is_temporary};
 use super::subscription::{Assignment, Subscription};
 use super::{GroupConfig, OwnedPartition, Subscribed};
 use crate::connection::Answer;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, MemberId, MonoTime, TopicId, TopicName, TopicPartition};
 use broker_wire::messages::groups::{
     JoinGroupMember, JoinGroupProtocol, LeavingMember, LeavingMembers, SyncGroupAssignment,
@@ -194,7 +194,7 @@ impl Classic {
         });
         let members: Vec<Member> = members.collect();
         let mut topics: Vec<TopicName> = members.iter().flat_map(|m| m.subscription.topics.clone()).collect();
-        topics.lean_sort();
+        topics.sort();
         topics.dedup();
         let is_unknown = |topic: &TopicName| matches!(context.topics.topic(topic), Topic::Unknown);
         if topics.iter().any(is_unknown) && context.now < deadline {
@@ -403,7 +403,7 @@ impl Classic {
 impl Membership for Classic {
     fn subscribe(&mut self, context: &mut Context<'_>, subscribed: &Subscribed) {
         self.topics.clone_from(&subscribed.topics);
-        self.topics.lean_sort();
+        self.topics.sort();
         self.topics.dedup();
         if self.state == State::Idle {
             self.prepare(context);

@@ -9,7 +9,7 @@ use super::requests::{Ask, Identity, Output, error_of, is_temporary};
 use super::streams;
 use super::{GroupConfig, Subscribed};
 use crate::connection::Answer;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, MemberId, MonoTime, TopicPartition};
 use broker_wire::messages::groups::TopicPartitions;
@@ -220,7 +220,7 @@ fn held(context: &Context<'_>) -> Vec<TopicPartitions> {
 impl Membership for ConsumerProtocol {
     fn subscribe(&mut self, _context: &mut Context<'_>, subscribed: &Subscribed) {
         self.subscribed = subscribed.clone();
-        self.subscribed.topics.lean_sort();
+        self.subscribed.topics.sort();
         self.subscribed.topics.dedup();
         if self.state == State::Idle {
             self.state = State::Joining;

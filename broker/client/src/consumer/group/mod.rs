@@ -31,7 +31,6 @@ use crate::backoff::Backoff;
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::signal::lock;
-use broker_types::lean::LeanSort;
 use broker_types::{ErrorCode, GroupId, MemberId, MonoTime, Offset, TopicName, TopicPartition, Uuid};
 use classic::Classic;
 use consumer_protocol::ConsumerProtocol;
@@ -348,7 +347,7 @@ impl GroupConsumer {
             .iter()
             .map(|partition| OwnedPartition { partition: partition.clone(), topic_id: self.topic_id(partition) })
             .collect();
-        partitions.lean_sort();
+        partitions.sort();
         let (sender, result) = oneshot::channel();
         {
             let mut machine = lock(&self.shared.machine);

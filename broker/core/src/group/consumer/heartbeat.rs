@@ -9,7 +9,6 @@ pub(super) use crate::group::refusal::{Refusal, refuse};
 use crate::group::state::consumer_group::Consumers;
 use crate::group::{Client, GroupCoordinator, Now, Output};
 use crate::metadata::HEARTBEAT_INTERVAL;
-use broker_types::lean::LeanSort;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, MemberId, TopicName, Uuid};
 use broker_wire::messages::groups::{
@@ -267,7 +266,7 @@ fn updated(former: Option<&MemberMetadata>, client: Client, body: &ConsumerGroup
 }
 
 pub(in crate::group) fn sorted(mut topics: Vec<TopicName>) -> Vec<TopicName> {
-    topics.lean_sort();
+    topics.sort();
     topics.dedup();
     topics
 }

@@ -4,7 +4,7 @@
 //! therefore be from different moments, or be missing.
 
 use super::{Draft, Protocol, Roster};
-use broker_types::lean::{LeanSet, LeanSort};
+use broker_types::lean::LeanSet;
 use broker_types::{GroupId, MemberId, WallTime};
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ impl<P: Protocol> Roster<P> {
     /// The members that have something of a member in a later epoch. They have to join again.
     fn displaced(&self) -> Vec<&MemberId> {
         let mut members: Vec<_> = self.current.keys().collect();
-        members.lean_sort_by_key(|id| Reverse(self.member_epoch(id)));
+        members.sort_by_key(|id| Reverse(self.member_epoch(id)));
         let mut taken = LeanSet::new();
         members.retain(|id| {
             let collides = self.claims_of(id).any(|claim| taken.contains(&claim));

@@ -3,7 +3,7 @@
 use super::topology::Layout;
 use crate::group::state::streams_group::{StreamsGroup, Task};
 use broker_types::MemberId;
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use std::sync::Arc;
 
 /// The members by their positions, and what they get.
@@ -52,7 +52,7 @@ impl Loads<'_> {
             (tasks.len() + self.assigned.iter().map(LeanSet::len).sum::<usize>(), self.assigned.len().max(1));
         let (share, mut larger_shares) = (total / members, total % members);
         // A member that must give up tasks keeps some of each subtopology.
-        tasks.lean_sort_by_key(|task| task.partition);
+        tasks.sort_by_key(|task| task.partition);
         for changes_role in [false, true] {
             tasks.retain(|task| {
                 let former = Task { is_standby: task.is_standby != changes_role, ..task.clone() };
@@ -68,7 +68,7 @@ impl Loads<'_> {
                 false
             });
         }
-        tasks.lean_sort();
+        tasks.sort();
         for task in &tasks {
             if let Some(&(_, member)) = self.by_load.iter().find(|(_, member)| self.may_have(*member, task)) {
                 self.give(member, task);

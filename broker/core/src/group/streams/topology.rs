@@ -2,7 +2,7 @@
 
 use crate::metadata::MetadataImage;
 use broker_types::TopicName;
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_wire::messages::streams::{InternalTopic, Status, Subtopology, Topology};
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub(super) struct Layout {
 
 /// Sorts what has no order, so that equal topologies compare as equal.
 pub(super) fn normalized(mut topology: Topology) -> Topology {
-    topology.subtopologies.lean_sort_by(|a, b| a.id.cmp(&b.id));
+    topology.subtopologies.sort_by(|a, b| a.id.cmp(&b.id));
     topology
 }
 

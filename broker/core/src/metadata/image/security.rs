@@ -1,7 +1,6 @@
 //! ACLs, SCRAM credentials and quotas.
 
 use broker_types::Uuid;
-use broker_types::lean::LeanSort;
 use broker_types::planted::{Bug, planted};
 use broker_wire::records::metadata::{
     AccessControlEntryRecord, Acl, ClientQuotaRecord, MetadataRecord, QuotaName, RemoveUserScramCredentialRecord,
@@ -88,7 +87,7 @@ impl SecurityImage {
 
     pub(super) fn change_quota(&mut self, record: &ClientQuotaRecord) {
         let mut entity = record.entity.clone();
-        entity.lean_sort();
+        entity.sort();
         let mut values = self.quotas.remove(&entity).unwrap_or_default();
         if record.remove {
             values.remove(&record.key);

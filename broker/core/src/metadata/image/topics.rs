@@ -1,7 +1,6 @@
 //! Topics and their partitions.
 
 use super::{MetadataImage, ReplayError};
-use broker_types::lean::LeanSort;
 use broker_types::planted::{Bug, planted};
 use broker_types::{
     BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionEpoch, TopicId, TopicIdPartition, TopicName, Uuid,
@@ -165,7 +164,7 @@ impl PartitionRegistration {
         assert!(!replicas.is_empty() && has_candidate, "{id}: replicas {replicas:?}, isr {isr:?}");
         for (list, what) in [(replicas, "replicas"), (isr, "isr"), (elr, "elr")] {
             let mut sorted = list.clone();
-            sorted.lean_sort();
+            sorted.sort();
             sorted.dedup();
             assert_eq!(sorted.len(), list.len(), "{id}: a broker twice in {what} {list:?}");
             assert!(list.iter().all(|r| replicas.contains(r)), "{id}: {what} {list:?} not in replicas {replicas:?}");

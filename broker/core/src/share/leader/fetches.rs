@@ -3,7 +3,7 @@
 use super::{LogBatch, LogRead, Output, ShareLeader, TenureId, Timer};
 use crate::coordinator::RequestId;
 use crate::share::partition::Wanted;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, GroupId, MemberId, MonoTime, Offset, TopicIdPartition};
 use broker_wire::messages::share::{AcquiredRecords, OfTopic, ShareFetchRequest, ShareFetchResponse, SharedPartition};
 use rangemap::RangeSet;
@@ -89,7 +89,7 @@ impl ShareLeader {
     pub(super) fn begin_fetch(&mut self, id: RequestId, mut fetch: Fetch, out: &mut Vec<Output>) {
         // The partition that has waited longest comes first, so that a full one does not starve the rest. A session cannot keep
         // that order, because a throttled member may time out, and open a new one for each fetch.
-        fetch.tenures.lean_sort_by_key(|tenure| self.tenures.get(tenure).and_then(|tenure| tenure.served));
+        fetch.tenures.sort_by_key(|tenure| self.tenures.get(tenure).and_then(|tenure| tenure.served));
         for tenure in &fetch.tenures {
             self.tenures.entry(*tenure).and_modify(|tenure| _ = tenure.waiting.insert(id));
         }

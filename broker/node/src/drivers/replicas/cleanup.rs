@@ -11,7 +11,7 @@ use super::{Replicas, metadata};
 use crate::storage::StorageError;
 use broker_core::log::compaction::{Compaction, Dirty, MapLimits, Pass};
 use broker_core::partition::Input;
-use broker_types::lean::{LeanSet, LeanSort};
+use broker_types::lean::LeanSet;
 use broker_types::observation::{Cleaned, Decided, Expired};
 use broker_types::{MonoTime, Offset, TopicIdPartition, TopicPartition, WallTime};
 use rand_core::Rng;
@@ -118,7 +118,7 @@ impl Replicas {
             Some((compaction.dirty(log, &hosted.log.facts(), hosted.cleaned, wall)?, *partition, compaction))
         };
         let mut all: Vec<_> = policies.iter().filter_map(dirty).collect();
-        all.lean_sort_by_key(|(dirty, ..)| std::cmp::Reverse((dirty.overdue_ms > 0, dirty.ppm)));
+        all.sort_by_key(|(dirty, ..)| std::cmp::Reverse((dirty.overdue_ms > 0, dirty.ppm)));
         let dirtiest = all.iter().map(|(dirty, ..)| dirty.ppm).max().unwrap_or(0);
         let overdue_ms = all.iter().map(|(dirty, ..)| dirty.overdue_ms).max().unwrap_or(0);
         self.node.counters.cleaner.measured(dirtiest, overdue_ms);

@@ -26,7 +26,7 @@ use crate::storage::segment::{
 use crate::storage::swap::{self, CLEANED, DELETED, SWAP};
 use crate::storage::whole_file::{TEMPORARY, create_dir_durably, remove_if_there};
 use broker_env::{OpenMode, SharedEnv};
-use broker_types::lean::{LeanSet, LeanSort};
+use broker_types::lean::LeanSet;
 use broker_types::{BatchSummary, Offset};
 use std::io;
 use std::path::Path;
@@ -246,7 +246,7 @@ async fn sweep(
             _ => {}
         }
     }
-    bases.lean_sort();
+    bases.sort();
     if let Some(first) = bases.first().filter(|first| recovery.checks_start && **first > log_start) {
         let indexed =
             entries.iter().filter_map(|entry| parse_file_name(&entry.name)).filter(|(_, suffix)| *suffix == INDEX);

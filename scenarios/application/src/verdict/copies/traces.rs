@@ -3,7 +3,7 @@
 use crate::activity::progress::Backlog;
 use crate::input::scenario_defaults::RETENTION_MS;
 use crate::{Activity, Feed, Seen};
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{ErrorCode, Offset, TopicIdPartition};
 use checker::cite;
 use checker::{Acks, Context, Isolation, Op, OpKind, Outcome, Send, ValueId};
@@ -163,7 +163,7 @@ impl Feed {
         }
         let aborted = if self.has_aborted { by_key.remove(&aborted_key) } else { None };
         let mut keys: Vec<_> = by_key.into_values().filter(|trace| !trace.records.is_empty()).collect();
-        keys.lean_sort_by_key(|trace| trace.records[0]);
+        keys.sort_by_key(|trace| trace.records[0]);
         keys.iter_mut().for_each(|trace| trace.follow_removed(seen, earliest_ms));
 
         let values = |trace: &KeyTrace<'_>| -> [Vec<Option<u64>>; 2] {
@@ -172,7 +172,7 @@ impl Feed {
         };
         let keeps_values = !activity.changes_values
             && keys.iter().map(values).all(|[mut of_records, copies]| {
-                of_records.lean_sort();
+                of_records.sort();
                 copies.iter().all(|copy| of_records.binary_search(copy).is_ok())
             });
         for trace in &mut keys {

@@ -3,7 +3,7 @@
 use super::GAP;
 use super::rates::{MARGIN, chance, excluded_increase, excludes, sum};
 use crate::explore::Record;
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use checker::Verdict;
 use reports::kinds::{Decision, KindReport, Share, Standing};
 use std::cmp::Reverse;
@@ -177,7 +177,7 @@ impl Tally {
             })
         };
         let mut all: Vec<_> = self.cases.values().filter_map(worst).collect();
-        all.lean_sort_by_key(|report| (Reverse(report.decision.standing), report.kind == GAP));
+        all.sort_by_key(|report| (Reverse(report.decision.standing), report.kind == GAP));
         all
     }
 }

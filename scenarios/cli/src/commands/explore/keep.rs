@@ -2,7 +2,6 @@
 
 use super::execute::signal_code;
 use crate::commands::check;
-use broker_types::lean::LeanSort;
 use checker::Verdict;
 use reports::CampaignReport;
 use scenarios_campaign::explore::worker::{self, Job, Shrinking};
@@ -41,7 +40,7 @@ impl Keeper<'_> {
     pub(crate) fn keep(&self, summary: &Summary, spec_of: impl Fn(&Witness) -> RunSpec) -> BTreeMap<String, String> {
         let mut failures: Vec<&Failure> =
             summary.open_failures().filter(|one| one.witness.fingerprint.is_some()).collect();
-        failures.lean_sort_by_key(|failure| std::cmp::Reverse(failure.count));
+        failures.sort_by_key(|failure| std::cmp::Reverse(failure.count));
         let (mut folders, mut violations) = (BTreeMap::new(), Vec::new());
         for failure @ Failure { signature, witness, .. } in failures.into_iter().take(KEPT) {
             let folder = self.dir.join(witness.folder());

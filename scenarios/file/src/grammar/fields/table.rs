@@ -5,7 +5,6 @@
 
 use crate::diagnostics::{Diagnostic, DiagnosticKind};
 use crate::suggestions;
-use broker_types::lean::LeanSort;
 use std::cell::RefCell;
 use std::ops::{Range, RangeInclusive};
 use std::str::FromStr;
@@ -105,7 +104,7 @@ impl<'a> Fields<'a> {
                 value,
             })
             .collect();
-        entries.lean_sort_by_key(|entry| entry.key_span.start);
+        entries.sort_by_key(|entry| entry.key_span.start);
         entries
     }
 
@@ -126,7 +125,7 @@ impl<'a> Fields<'a> {
                 _ => found.push(entry),
             }
         }
-        found.lean_sort_by_key(|entry| entry.key_span.start);
+        found.sort_by_key(|entry| entry.key_span.start);
         found
     }
 

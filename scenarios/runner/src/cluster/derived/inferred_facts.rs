@@ -7,7 +7,6 @@ use crate::node_names::log_dir;
 use crate::observers::files::metadata_disks;
 use crate::observers::probes::Probe;
 use broker_core::metadata::LOST_DIRECTORY;
-use broker_types::lean::LeanSort;
 use broker_types::observation::{DirectoryOffline, HighWatermark, IsrCommitted, IsrProposed, PartitionChanged};
 use broker_types::{DirectoryId, LeaderEpoch, NodeId, Offset, ReplicaRole, TopicIdPartition};
 use broker_wire::record_batch::RecordBatch;
@@ -192,7 +191,7 @@ impl Deriver {
         let voters = self.shared.judge(|judge| judge.voters_of(node))?.into_iter();
         let mut ends: Vec<Offset> =
             voters.map(|(voter, has_disk)| if has_disk { end_of(voter) } else { Offset::ZERO }).collect();
-        ends.lean_sort();
+        ends.sort();
         self.raise_high_watermark(&key, ends[ends.len().checked_sub(1)? / 2]);
         Some(())
     }

@@ -1,6 +1,5 @@
 //! Which scenarios can be judged by derived facts.
 
-use broker_types::lean::LeanSort;
 use scenarios_file::{Action, EventKind, Predicate, Scenario, Subject, Trigger, Workload};
 
 /// The steps whose results the judge knows only from our broker's own reports, or that need more than its files and messages.
@@ -52,7 +51,7 @@ pub fn refusals(scenario: &Scenario, with: &str, mut all: Vec<(String, String)>)
         all.push(("the workload `access`".to_owned(), "its nodes have no logins here".to_owned()));
     }
 
-    all.lean_sort();
+    all.sort();
     all.dedup();
     all.into_iter().map(|(what, why)| format!("{what} does not work with {with}: {why}")).collect()
 }

@@ -8,7 +8,6 @@ use super::{Shared, WorldObserver, derived};
 use crate::observers::node_failures::{Failure, Situation};
 use crate::observers::probes::{Probe, Probes};
 use broker_env::{SharedEnv, Task};
-use broker_types::lean::LeanSort;
 use broker_types::{Mark, NodeId};
 use checker::{CheckInfo, Insight, Rule};
 use reports::RunReport;
@@ -252,7 +251,7 @@ impl Shared {
     pub(crate) fn take_failures(&self) -> Vec<Failure> {
         let installed = self.with(|inner| inner.installed.clone());
         let mut all: Vec<Failure> = installed.iter().flat_map(|(_, software)| software.take_failures()).collect();
-        all.lean_sort_by_key(|failure| (failure.situation.at, failure.situation.node));
+        all.sort_by_key(|failure| (failure.situation.at, failure.situation.node));
         all
     }
 

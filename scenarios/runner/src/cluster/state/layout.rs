@@ -2,7 +2,6 @@
 
 use crate::cluster::View;
 use crate::node_names::node_name;
-use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, TopicName};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,10 +26,10 @@ impl Layout {
                 .extend(state.replicas.iter().chain(state.logs.keys()));
         }
         let homes = view.coordinated().into_iter().map(|((_, name), home)| (name, view.partition_name(home)));
-        let nodes = nodes.map(|node| (node_name(node), node)).lean_collect();
+        let nodes = nodes.map(|node| (node_name(node), node)).collect();
         let open = view.open_transactions.iter().map(|(id, partitions)| {
             (id.as_str().to_owned(), partitions.iter().map(|partition| view.partition_name(*partition)).collect())
         });
-        Layout { nodes, partitions, homes: homes.lean_collect(), open_transactions: open.lean_collect() }
+        Layout { nodes, partitions, homes: homes.collect(), open_transactions: open.collect() }
     }
 }

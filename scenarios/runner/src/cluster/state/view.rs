@@ -4,7 +4,7 @@
 
 use super::events::Events;
 use crate::history::{START, moment};
-use broker_types::lean::{LeanCollect, LeanMap};
+use broker_types::lean::LeanMap;
 use broker_types::observation::{
     Appended, BrokerFenced, BrokerRegistered, BrokerUnfenced, CoordinatorKind, CoordinatorLoaded, GroupChanged,
     GroupState, HighWatermark, LogLoaded, PartitionChanged, QuorumLeader, TopicCreated, TopicDeleted,
@@ -247,7 +247,7 @@ impl View {
             let partition = broker_core::coordinator::partition_of(name, partitions);
             Some(((kind, name.to_owned()), TopicIdPartition { topic, partition }))
         });
-        all.lean_collect()
+        all.collect()
     }
 
     /// Records that a consumer gets no record from `end` to the present end of a partition, so that this is no lag.

@@ -12,7 +12,7 @@
 
 use crate::cluster::group_members::spare_consumers;
 use broker_types::NodeId;
-use broker_types::lean::{LeanCollect, LeanMap};
+use broker_types::lean::LeanMap;
 use scenarios_file::{Action, Budget, Scenario};
 use std::collections::BTreeSet;
 
@@ -67,8 +67,8 @@ struct Seats {
 impl FaultBudget {
     pub fn of(scenario: &Scenario) -> FaultBudget {
         let scenario = &scenario.most_demanding();
-        let brokers: BTreeSet<NodeId> = scenario.cluster.broker_ids().lean_collect();
-        let controllers: BTreeSet<NodeId> = scenario.cluster.controller_ids().lean_collect();
+        let brokers: BTreeSet<NodeId> = scenario.cluster.broker_ids().collect();
+        let controllers: BTreeSet<NodeId> = scenario.cluster.controller_ids().collect();
         let setting =
             |config: &scenarios_file::Config| config.get("min.insync.replicas")?.to_string().trim().parse::<u32>().ok();
         let cluster_min = setting(&scenario.cluster.config).unwrap_or(1);

@@ -8,7 +8,6 @@
 use super::budget::{Away, FaultBudget, Hold};
 use super::schedule::{Origin, Schedule, ScheduledStep};
 use broker_types::NodeId;
-use broker_types::lean::LeanSort;
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use scenarios_file::*;
@@ -66,7 +65,7 @@ pub fn resolve(scenario: &Scenario, mut stream: impl FnMut(&str) -> ChaCha8Rng) 
         }
         rules.push((rule, pool(nodes, &scenario.cluster), rng));
     }
-    moments.lean_sort();
+    moments.sort();
     for (at, index, draw, lasts) in moments {
         let (rule, pool, rng) = &mut rules[index];
         let moment = Moment { rule, at, lasts, end, cluster: &scenario.cluster };
@@ -79,7 +78,7 @@ pub fn resolve(scenario: &Scenario, mut stream: impl FnMut(&str) -> ChaCha8Rng) 
         }
     }
     // The sort is stable: at the same time, steps of the file come before draws.
-    timed.lean_sort_by_key(|(at, _)| *at);
+    timed.sort_by_key(|(at, _)| *at);
     Schedule { steps: timed.into_iter().map(|(_, step)| step).chain(waiting).collect() }
 }
 

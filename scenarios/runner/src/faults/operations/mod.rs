@@ -15,7 +15,6 @@ use crate::history::Recorder;
 use crate::node_names::{log_dir, node_name};
 use broker_client::{Admin, Client, ClientConfig, ClientError, NewTopic};
 use broker_env::SharedEnv;
-use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, Offset, TopicId, TopicIdPartition, TopicName, TopicPartition};
 use scenarios_file::{
     Action, AddPartitions, AlterConfig, DeleteRecords, ElectLeader, FIRST_CONTROLLER_ID, MoveReplicas, NodeChange,
@@ -264,8 +263,8 @@ pub(crate) fn new_topic(topic: &Topic) -> NewTopic {
         replication_factor: i16::try_from(topic.replication_factor).ok().filter(|_| topic.replicas.is_empty()),
         assignment: (0..)
             .zip(topic.replicas.iter().map(|ids| ids.iter().map(|id| NodeId(id.cast_signed())).collect()))
-            .lean_collect(),
-        config: topic.config.iter().map(|(key, value)| (key.clone(), value.to_string())).lean_collect(),
+            .collect(),
+        config: topic.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect(),
     }
 }
 

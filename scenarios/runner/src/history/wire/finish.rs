@@ -3,7 +3,7 @@
 use super::fetch::Fetched;
 use super::produce::{Batch, Digests, Sends};
 use super::{Details, Payload, Shadowed, Wire, id_of_name};
-use broker_types::lean::{LeanCollect, LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, Offset, TopicId, TopicIdPartition};
 use checker::{History, Op, OpId, OpKind, Outcome, Read, SessionId, SimTime, ValueId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -71,7 +71,7 @@ impl Wire {
         let repeated: LeanSet<&String> = names.values().filter(|name| !seen.insert(*name)).collect();
         let written: LeanSet<TopicId> = self.sends.batches.iter().map(|batch| batch.partition.topic).collect();
         let ambiguous = repeated.iter().filter(|name| written.contains(&id_of_name(name)));
-        let ambiguous: BTreeSet<String> = ambiguous.map(|name| name.to_string()).lean_collect();
+        let ambiguous: BTreeSet<String> = ambiguous.map(|name| name.to_string()).collect();
         // No client wrote the records of internal topics.
         let judged = names.iter().filter(|(_, name)| !ambiguous.contains(*name) && !is_internal(name));
         let named = judged.clone().filter(|(_, name)| !repeated.contains(name));
@@ -108,7 +108,7 @@ impl Wire {
         for (id, op) in (0..).zip(&mut self.ops) {
             (op.id, op.returned) = (OpId(id), op.returned.or(Some(end.max(op.invoked))));
         }
-        let sessions = (1..).map(SessionId).zip(self.clients.iter().map(ToString::to_string)).lean_collect();
+        let sessions = (1..).map(SessionId).zip(self.clients.iter().map(ToString::to_string)).collect();
         Finished { history: History { ops: self.ops }, details, sessions, ambiguous }
     }
 }
@@ -152,7 +152,7 @@ impl<'a> Matcher<'a> {
             }
         }
         let mut plain = Vec::from_iter(plain);
-        plain.lean_sort_by_key(|index| batches[*index].attempts.outcome() == Outcome::Fail);
+        plain.sort_by_key(|index| batches[*index].attempts.outcome() == Outcome::Fail);
         for index in plain {
             let Some(partition) = topics.find(batches[index].partition) else { continue };
             if let Some(offset) = batches[index].offset {

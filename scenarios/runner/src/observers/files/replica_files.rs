@@ -1,6 +1,6 @@
 //! Reads the files of one replica by Kafka's formats, independently of the broker's own code.
 
-use broker_types::lean::{LeanMap, LeanSet, LeanSort};
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId};
 use broker_wire::record_batch::{BatchError, split_batches};
 use bytes::{Buf, Bytes};
@@ -141,7 +141,7 @@ fn last_stable(batches: &[BatchEnd], high_watermark: Offset) -> Option<Offset> {
 pub(crate) fn named(disk: &DiskSnapshot, folder: &str, suffix: &str) -> Vec<i64> {
     let names = disk.names_after(folder).filter_map(|name| name.strip_suffix(suffix)?.parse().ok());
     let mut offsets: Vec<i64> = names.collect();
-    offsets.lean_sort();
+    offsets.sort();
     offsets
 }
 

@@ -6,7 +6,6 @@ use crate::phases::evidence::{Evidence, Notes};
 use crate::phases::time_limits::BOOT;
 use crate::phases::waiting::replica_sync::CatchUp;
 use broker_client::ClientError;
-use broker_types::lean::LeanCollect;
 use broker_types::observation::CoordinatorKind;
 use broker_types::{ErrorCode, GroupId};
 use checker::{Awaited, Canary, EndState, SimTime};
@@ -43,7 +42,7 @@ impl NotReady {
     }
 
     pub(crate) fn late(cluster: &Cluster) -> Self {
-        let missing = CatchUp::new(cluster, &cluster.hosts.keys().copied().lean_collect(), BOOT).missing();
+        let missing = CatchUp::new(cluster, &cluster.hosts.keys().copied().collect(), BOOT).missing();
         let (partition, what) =
             missing.map_or((None, "some partitions did not exist".to_owned()), |one| (one.partition, one.what));
         let why = format!("after {} s, {what}", BOOT.as_secs());

@@ -16,7 +16,6 @@ use crate::observers::packet_capture::address;
 use crate::workloads::{self, Scene};
 use broker_client::{ProducerConfig, TransactionalConfig, TransactionalProducer};
 use broker_env::watch;
-use broker_types::lean::LeanCollect;
 use broker_types::observation::{CoordinatorKind, FeatureChanged};
 use broker_types::{ErrorCode, GroupId, TopicId, TopicIdPartition};
 use checker::{PartitionRules, TopicAsk};
@@ -72,7 +71,7 @@ pub(super) fn start_nodes(
 ) -> Setup {
     let Notes { shared, recorder, .. } = notes.lock().expect("a world has one thread").clone();
     if !of_run.ports().is_empty() {
-        let ports = scenario.cluster.broker_ids().zip(of_run.ports().iter().copied()).lean_collect();
+        let ports = scenario.cluster.broker_ids().zip(of_run.ports().iter().copied()).collect();
         shared.mailbox(|mailbox| (mailbox.ports, mailbox.scenario) = (ports, scenario.clone()));
         shared.mailbox(|mailbox| mailbox.scenario.run.seed = Some(world.seed().0));
     }

@@ -14,7 +14,6 @@ use crate::history::{Sending, digest, moment, outcome, value_bytes};
 use crate::partition_rules;
 use crate::workloads::{self, ProducerIds};
 use broker_client::{Acks, Producer, ProducerConfig, Record};
-use broker_types::lean::LeanCollect;
 use broker_types::{Mark, NodeId, Offset, TopicIdPartition, TopicName, TopicPartition, WallTime};
 use bytes::Bytes;
 use checker::{Awaited, Canary, Convergence, EndState, Idle, Outcome};
@@ -135,7 +134,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     };
     let (faults, without_effect) = recovery.faults.account();
     setup.notes().faults = faults;
-    let evidence = setup.notes().evidence(scenario, state, reached_end.into_iter().lean_collect());
+    let evidence = setup.notes().evidence(scenario, state, reached_end.into_iter().collect());
     let partitions = topics.iter().flat_map(|(_, topic)| groups::partitions(setup, &topic.name));
     let unread = workloads::unread(&evidence.context, partitions.map(|(_, id)| id));
     Evidence { without_effect, in_sync: recovery.in_sync.map(moment), ..evidence.lacking(unread) }

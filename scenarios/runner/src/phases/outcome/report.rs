@@ -9,7 +9,7 @@ use crate::phases::options::Options;
 use crate::phases::{checker_context, judge_failures};
 use crate::planted_bugs;
 use broker_types::CoordinatorKind;
-use broker_types::lean::{LeanCollect, LeanSet, LeanSort};
+use broker_types::lean::LeanSet;
 use checker::cite;
 use checker::{
     CheckOutcome, CheckResult, Context, History, Isolation, OpKind, Outcome, Progress, Read, RequirementKind,
@@ -77,12 +77,12 @@ pub(crate) fn judge(
         requirements.add(RequirementKind::Runs.missing(checker::WORK_LIMIT, &cut.reason()));
     }
     requirements.extend(judged.gaps.iter().map(|gap| RequirementKind::Application.missing(checker::COMPLETE_RUN, gap)));
-    checks.lean_sort_by(|a, b| a.id.cmp(&b.id));
+    checks.sort_by(|a, b| a.id.cmp(&b.id));
 
     // A run without a violation passes only if it did what its scenario is about.
     let (acked, read) = evidence.recorder.counts();
     report.marks =
-        evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).lean_collect());
+        evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).collect());
     report.marks.extend(marks);
     let missing = scenario.expect.marks.iter().filter(|mark| !report.marks.contains_key(&mark.to_string()));
     let (missing, unseen) = missing.partition::<Vec<&scenarios_file::NamedMark>, _>(|mark| {
@@ -350,7 +350,7 @@ fn client_results(history: &History, context: &Context, errors: BTreeMap<&'stati
         };
         *count += 1;
     }
-    results.errors = errors.into_iter().map(|(name, count)| (name.to_owned(), count)).lean_collect();
+    results.errors = errors.into_iter().map(|(name, count)| (name.to_owned(), count)).collect();
     results.lag = checker::realtime_lag(history).map(|lag| Lag {
         behind: Duration::from_nanos(lag.ns()),
         partition: lag.partition,

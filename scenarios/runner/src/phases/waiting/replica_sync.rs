@@ -3,7 +3,6 @@
 use super::progress::Wait;
 use crate::cluster::{Cluster, PartitionView, View, controllers_agree, metadata_ends};
 use crate::node_names::node_name;
-use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, Offset, TopicIdPartition};
 use checker::Unrecovered;
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,7 +49,7 @@ impl<'a> CatchUp<'a> {
                     let lower = |(id, end): (_, Offset)| {
                         Some((id, goal.as_ref().map_or(Some(&end), |goal| goal.get(&id))?.min(&end).to_owned()))
                     };
-                    let goal = partitions(view).filter_map(end).filter_map(lower).lean_collect();
+                    let goal = partitions(view).filter_map(end).filter_map(lower).collect();
                     missing_records(view, core, self.goal.insert(goal), self.awaits_watermarks)
                 })
             })

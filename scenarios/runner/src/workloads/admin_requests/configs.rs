@@ -4,7 +4,6 @@ use super::round::{PARTITIONS, Round};
 use super::topics::MAX_BATCH_BYTES;
 use crate::workloads::request_client::{Caller, ask};
 use broker_types::ErrorCode as E;
-use broker_types::lean::LeanSort;
 use broker_wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use broker_wire::messages::convert::{text, to_topic_name};
 use broker_wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -66,7 +65,7 @@ async fn expect_own(round: &mut Round<'_>, stamp: &str, expected: &[&str]) -> Op
         let own = all.iter().filter(|one| one.config_source == 1);
         let mut own: Vec<_> =
             own.map(|one| format!("{}={}", one.name, one.value.as_deref().unwrap_or_default())).collect();
-        own.lean_sort();
+        own.sort();
         if let Ok(at) = own.binary_search(&format!("{STAMP}={stamp}")) {
             own.remove(at);
             return round.caller.expect(

@@ -1,7 +1,6 @@
 //! Queries that any broker answers.
 
 use crate::workloads::request_client::{Caller, ask};
-use broker_types::lean::LeanCollect;
 use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition, TopicName};
 use broker_wire::messages::convert::{from_broker_id, from_broker_ids, from_uuid, text, to_topic_name};
 use broker_wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -66,7 +65,7 @@ pub(super) async fn quorum(caller: &mut Caller) -> Option<()> {
         leader: NodeId(one.leader_id.0),
         epoch: LeaderEpoch(one.leader_epoch),
         high_watermark: Offset(one.high_watermark),
-        voters: one.current_voters.iter().map(|voter| NodeId(voter.replica_id.0)).lean_collect(),
+        voters: one.current_voters.iter().map(|voter| NodeId(voter.replica_id.0)).collect(),
     });
     // A leader that has removed itself is not among the voters.
     let own = one.current_voters.iter().find(|voter| voter.replica_id == one.leader_id)?.log_end_offset;

@@ -4,7 +4,7 @@ use super::error_codes::{Expected, Replies};
 use super::share_calls;
 use crate::workloads::Scene;
 use broker_client::ResponseListener;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::{
     ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerEpoch, ProducerId, TopicIdPartition, TopicName,
     TopicPartition,
@@ -270,7 +270,7 @@ fn positions(request: &FetchRequest) -> Vec<(TopicIdPartition, Offset)> {
         let id = |partition| TopicIdPartition { topic: from_uuid(topic.topic_id), partition };
         positions.extend(topic.partitions.iter().map(|one| (id(one.partition), Offset(one.fetch_offset))));
     }
-    positions.lean_sort();
+    positions.sort();
     positions
 }
 

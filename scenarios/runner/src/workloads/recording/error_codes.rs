@@ -3,7 +3,7 @@
 use crate::cluster::View;
 use crate::workloads::Scene;
 use broker_client::Limits;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, GroupId, MemberId, NodeId, Offset, TopicIdPartition};
 use broker_wire::messages::convert::{from_error_code, from_topic_name, from_uuid};
 use broker_wire::messages::produce_request::TopicProduceData;
@@ -66,7 +66,7 @@ impl Expected {
         let wanted =
             |&(partition, position)| WantedPartition { partition, position, readable_end: None, is_served: false };
         self.reply.wanted = positions.iter().map(wanted).collect();
-        self.reply.wanted.lean_sort_by_key(|wanted| wanted.partition);
+        self.reply.wanted.sort_by_key(|wanted| wanted.partition);
         self.reply.consumer = scene.recorder.client().filter(|_| self.reply.is_valid).map(str::to_owned);
     }
 }

@@ -1,6 +1,5 @@
 //! Converts the requests and responses of share groups for the judge.
 
-use broker_types::lean::LeanCollect;
 use broker_types::observation::{Acknowledgement, ShareKey};
 use broker_types::{Offset, TopicIdPartition};
 use broker_wire::messages::share::{AcknowledgementBatch, OfTopic};
@@ -30,7 +29,7 @@ pub(crate) fn asked(request: &Request) -> Option<ShareCall> {
         session_epoch,
         max_wait: fetch.map(|body| body.max_wait),
         error: None,
-        partitions: partitions.lean_collect(),
+        partitions: partitions.collect(),
     })
 }
 

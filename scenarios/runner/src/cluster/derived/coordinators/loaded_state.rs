@@ -9,7 +9,7 @@ use crate::cluster::derived::replicas::Key;
 use crate::cluster::derived::replicas::log_files::{BATCH_BYTES, Log, marker};
 use crate::history::moment;
 use crate::node_names::log_dir;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::observation::CoordinatorLoaded;
 use broker_types::{CoordinatorKind, LeaderEpoch, Offset, ProducerId, TopicId, TransactionState};
 use broker_wire::record_batch::{Record, RecordBatch};
@@ -33,7 +33,7 @@ fn row(kind: &str, owner: &str, item: &str) -> Row {
 /// Formats names like a sorted Java set.
 fn set_of(names: impl Iterator<Item = String>) -> String {
     let mut names = Vec::from_iter(names);
-    names.lean_sort();
+    names.sort();
     names.dedup();
     format!("[{}]", names.join(", "))
 }

@@ -3,7 +3,6 @@
 use crate::cluster::derived::Deriver;
 use crate::cluster::derived::replicas::log_files::control_record;
 use crate::cluster::derived::replicas::{Folder, Key, Role};
-use broker_types::lean::LeanSort;
 use broker_types::observation::{QuorumEpoch, QuorumFollower, QuorumLeader, QuorumResigned, QuorumVote, QuorumVoters};
 use broker_types::{LeaderEpoch, NodeId, TopicIdPartition};
 use broker_wire::messages::VoteRequest;
@@ -66,7 +65,7 @@ impl Deriver {
         for (index, record) in (0..).zip(batch.records(batch.size()).ok()?.flatten()) {
             let Ok(ControlRecord::Voters(set)) = ControlRecord::decode(&record.key?, &record.value?) else { continue };
             let mut voters: Vec<_> = set.voters.iter().map(|voter| (voter.id, voter.directory)).collect();
-            voters.lean_sort();
+            voters.sort();
             let (offset, epoch) = (summary.base_offset + index, summary.leader_epoch?);
             let removed_itself = (leads && voters.iter().all(|(id, _)| *id != node)).then(|| self.world.now());
             if let Some(process) = self.process(node) {

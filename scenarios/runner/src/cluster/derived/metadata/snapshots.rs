@@ -7,7 +7,7 @@ use crate::history::moment;
 use crate::node_names::METADATA_FOLDER;
 use crate::observers::files::removals::first_difference;
 use broker_core::metadata::MetadataImage;
-use broker_types::lean::{LeanMap, LeanSort};
+use broker_types::lean::LeanMap;
 use broker_types::observation::FeatureChanged;
 use broker_types::{LeaderEpoch, NodeId, Offset, OffsetAndEpoch, Uuid};
 use broker_wire::record_batch::split_batches;
@@ -49,8 +49,8 @@ fn normalized(image: &MetadataImage) -> Result<MetadataImage, Box<dyn Error>> {
             }
             _ => continue,
         };
-        endpoints.lean_sort_by_key(|endpoint| endpoint.name.clone());
-        features.lean_sort_by_key(|feature| feature.name.clone());
+        endpoints.sort_by_key(|endpoint| endpoint.name.clone());
+        features.sort_by_key(|feature| feature.name.clone());
     }
     Ok(MetadataImage::from_records(&records, MetadataImage::new().end())?)
 }

@@ -2,7 +2,6 @@
 
 use crate::observers::files::removals::stored;
 use crate::observers::files::replica_files::named;
-use broker_types::lean::LeanSort;
 use broker_types::{LeaderEpoch, Offset};
 use broker_wire::record_batch::{RecordBatch, split_replicated_batches};
 use broker_wire::records::control::ControlRecord;
@@ -105,7 +104,7 @@ impl Log {
         let logs = named(disk, folder, ".log").into_iter().filter(|base| !swaps.contains(base));
         let file = |suffix| move |base| (Offset(base), format!("{folder}{base:020}.{suffix}"));
         let mut files: Vec<_> = logs.map(file("log")).chain(swaps.iter().copied().map(file("log.swap"))).collect();
-        files.lean_sort();
+        files.sort();
         if files.is_empty() {
             return Err(());
         }
