@@ -2,7 +2,7 @@
 
 pub(crate) mod release_suite;
 
-use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
+use super::diagnostics::Diagnostics;
 use super::read::{MAX_FILE_BYTES, parse, parse_for, unreadable};
 use super::supported::check_supported_for;
 use crate::grammar::client_kind::ClientKind;
