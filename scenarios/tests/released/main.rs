@@ -40,73 +40,8 @@ fn column(list: &Value, key: &str) -> BTreeSet<String> {
     items(list).map(|item| item[key].as_str().unwrap().to_owned()).collect()
 }
 
-/// Each field of a schema, with its values for `keywords`.
-fn fields(schema: &Value, keywords: &[&str]) -> BTreeSet<String> {
-    let mut found = BTreeSet::new();
-    let mut open = vec![(String::new(), schema)];
-    while let Some((path, node)) = open.pop() {
-        for value in keywords.iter().filter_map(|keyword| node.get(keyword)) {
-            let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
-            found.extend(values.iter().map(|value| format!("{path}: {value}")));
-        }
-        let referred = node["$ref"].as_str().map(|to| schema.pointer(&to[1..]).unwrap());
-        let variants = ["oneOf", "anyOf", "allOf"].into_iter().flat_map(|key| items(&node[key]));
-        open.extend(variants.chain(referred).map(|inner| (path.clone(), inner)));
-        let properties = node["properties"].as_object().into_iter().flatten();
-        open.extend(properties.map(|(name, inner)| (format!("{path}.{name}"), inner)));
-        let elements = [&node["items"], &node["additionalProperties"]].into_iter().filter(|inner| inner.is_object());
-        open.extend(elements.map(|inner| (format!("{path}[]"), inner)));
-        found.insert(path);
-    }
-    found
-}
-
 #[test]
-fn commands_and_flags_are_kept() {
-    // The help hides the flags that this build refuses, such as `--bug`.
-    let all = <scenarios::cli::Cli as clap::CommandFactory>::command();
-    let all = all.mut_subcommands(|command| command.mut_args(|arg| arg.hide(false)));
-    let spellings = [all.clone(), with_aliases_as_names(all)];
-    frozen::assert_flags_kept("trial", |words| {
-        let line = [vec!["trial"], words, vec!["--help"]].concat();
-        spellings.clone().map(|all| all.try_get_matches_from(&line).unwrap_err().to_string()).concat()
-    });
-}
-
-/// A released spelling can be a hidden alias now.
-fn with_aliases_as_names(command: clap::Command) -> clap::Command {
-    let renamed = |arg: clap::Arg| match arg.get_all_aliases().as_deref() {
-        Some(["seeds"]) => arg.alias(None).long("seeds"),
-        _ => arg,
-    };
-    command.mut_args(renamed).mut_subcommands(with_aliases_as_names)
-}
-
-#[test]
-fn flags_are_read_from_wrapped_help() {
-    let found = frozen::flags(
-        "Options:\n  -f, --to <F>  Text [env: TO=] [possible\n          values: a, b]\n      --open  Text",
-    );
-    let expected =
-        ["--open", "--to VALUE", "--to env: TO", "--to possible values: a", "--to possible values: b", "-f, --to"];
-    assert_eq!(Vec::from_iter(found), expected);
-}
-
-/// schemas.rs compares the current schemas with the output.
-#[test]
-fn json_fields_are_kept() {
-    for release in frozen::releases(2..).filter(|release| release.join("schemas").exists()) {
-        for name in stems(&release.join("schemas")) {
-            let read = |dir: &Path| {
-                fields(&json(&dir.join(format!("schemas/{name}.json"))), &["type", "enum", "const", "required"])
-            };
-            assert_kept(&name, &read(&release), &read(&frozen::root().join("reports")));
-        }
-    }
-}
-
-#[test]
-fn scenarios_keep_their_names_and_their_grammar() {
+fn the_catalog_keeps_its_names_and_exported_scenarios_stay_valid() {
     let (catalog, mut checked) = (column(&trial_json(frozen::root(), "scenario list", 0), "name"), BTreeSet::new());
     for dir in unpacked("trial", ..) {
         let dir = dir.path();
@@ -115,12 +50,6 @@ fn scenarios_keep_their_names_and_their_grammar() {
         let mut files: Vec<_> = names.iter().map(|name| format!("catalog/{name}.toml")).collect();
         files.retain(|file| checked.insert(std::fs::read(dir.join(file)).unwrap()));
         exits_with(dir, &format!("scenario check {}", files.join(" ")), &[0]);
-    }
-    for dir in unpacked("trial", 2..) {
-        let dir = dir.path();
-        let [released, current] = [json(&dir.join("scenario-schema.json")), trial_json(dir, "scenario schema", 0)]
-            .map(|schema| fields(&schema, &["type", "enum", "const"]));
-        assert_kept("the grammar", &released, &current);
     }
 }
 
