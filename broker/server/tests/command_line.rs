@@ -1,8 +1,6 @@
 //! The `broker` program as its users meet it.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)] // The real world is the point.
 
-#[path = "../../../released/mod.rs"]
-mod frozen;
 #[path = "command_line/kafka_files.rs"]
 mod kafka_files;
 mod names;
@@ -11,10 +9,12 @@ mod operation;
 #[path = "command_line/output.rs"]
 mod output;
 mod ports;
-#[path = "command_line/released.rs"]
-mod released;
+#[path = "../../tests/stored/mod.rs"]
+mod samples;
 #[path = "command_line/store.rs"]
 mod store;
+#[path = "command_line/stored.rs"]
+mod stored;
 
 use broker_types::Uuid;
 use std::io::{BufRead, BufReader};
@@ -47,13 +47,14 @@ fn an_unknown_flag_is_a_usage_error() {
 
 #[test]
 fn dev_starts_in_the_directory_of_a_release_and_keeps_its_json_fields() {
-    let fields = |ready: serde_json::Value| ready.as_object().unwrap().keys().cloned().collect();
-    for dir in frozen::unpacked_with("broker", 2.., "dev.json") {
+    for dir in samples::unpacked_with(2.., "dev.json") {
         let data = dir.path().join("stopped").display().to_string();
         let done = broker(&["dev", "--brokers", "1", "--port", "0", "--format", "json", "--dir", &data, "--", "true"]);
         assert!(done.status.success(), "{}", said(&done));
-        let released = fields(frozen::json(&dir.path().join("dev.json")));
-        frozen::assert_kept("`broker dev`", &released, &fields(serde_json::from_slice(&done.stdout).unwrap()));
+        let ready: serde_json::Value = serde_json::from_slice(&done.stdout).unwrap();
+        for field in samples::json(&dir.path().join("dev.json")).as_object().unwrap().keys() {
+            assert!(ready.get(field).is_some(), "{ready} lacks {field}");
+        }
     }
 }
 

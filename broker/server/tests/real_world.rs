@@ -8,10 +8,10 @@ mod damaged;
 #[path = "real_world/endings.rs"]
 mod endings;
 mod ports;
-#[path = "real_world/released.rs"]
-mod released;
 #[path = "real_world/renewal.rs"]
 mod renewal;
+#[path = "real_world/stored.rs"]
+mod stored;
 #[path = "real_world/tls.rs"]
 mod tls;
 

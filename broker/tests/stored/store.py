@@ -1,10 +1,18 @@
-"""Lets the broker of a release write the data directories that the tests of broker/server expect."""
+#!/usr/bin/env python3
+"""Saves the data directories that a release of the broker writes, in COMMIT.tar.gz.
+
+    store.py COMMIT PATH_OF_ITS_BROKER
+
+Needs confluent-kafka, Java, and in KAFKA_LIBS the folder with the jars of .ci/kafka/pom.xml.
+"""
 
 import json
 import os
 import signal
 import socket
 import subprocess
+import sys
+import tarfile
 import tempfile
 import time
 from collections.abc import Callable
@@ -24,6 +32,7 @@ from confluent_kafka.admin import (
     UserScramCredentialUpsertion,
 )
 
+HERE = Path(__file__).resolve().parent
 ENDINGS = {"stopped": signal.SIGTERM, "killed": signal.SIGKILL}
 SECURED = """node.id=1
 process.roles=broker,controller
@@ -59,17 +68,13 @@ def wait_until(holds: Callable[[], object]) -> None:
         time.sleep(0.1)
 
 
-def fill(servers: str, version: int) -> list[Any]:
+def fill(servers: str) -> list[Any]:
     """Returns the clients, which must stay connected."""
     base = {"bootstrap.servers": servers, "log_level": 0}
     admin = AdminClient(base)
     config = {"retention.ms": "-1", "internal.segment.bytes": "300", "max.message.bytes": "5000"}
     admin.create_topics([NewTopic("orders", 1, 1, config=config)])["orders"].result()
     plain = Producer(base | {"enable.idempotence": True})
-    if version == 1:
-        for value in ("first", "second", "third", "fourth", "last"):
-            send(plain, value)
-        return []
     transactional = Producer(base | {"transactional.id": "writer", "transaction.timeout.ms": 900_000})
     transactional.init_transactions()
     send(plain, "first")
@@ -149,7 +154,7 @@ def fill_tiered(servers: str, data: Path) -> None:
 
 def fill_streams(servers: str) -> None:
     """A streams group has committed an offset. Its member is killed, so it stays in the group."""
-    source = Path(__file__).resolve().parent.parent / "broker/server/tests/clients/programs/Counter.java"
+    source = HERE.parents[1] / "server/tests/clients/programs/Counter.java"
     java = ["java", "-cp", f"{os.environ['KAFKA_LIBS']}/*", str(source), servers]
     reader = Consumer({"bootstrap.servers": servers, "log_level": 0, "group.id": "counter"})
     with tempfile.TemporaryDirectory() as state, subprocess.Popen([*java, state, "streams"]) as counter:
@@ -164,7 +169,7 @@ def free_port() -> int:
         return int(listener.getsockname()[1])
 
 
-def freeze_secured(broker: Path, data: Path, ending: signal.Signals) -> None:
+def store_secured(broker: Path, data: Path, ending: signal.Signals) -> None:
     clients, controller = (f"127.0.0.1:{free_port()}" for _ in range(2))
     addresses = f"listeners=CLIENTS://{clients},CONTROLLER://{controller}\ncontroller.quorum.voters=1@{controller}\n"
     data.mkdir()
@@ -180,27 +185,25 @@ def freeze_secured(broker: Path, data: Path, ending: signal.Signals) -> None:
     file.write_text(SECURED)
 
 
-def freeze_dev(broker: Path, data: Path, ending: signal.Signals, version: int) -> None:
+def store_dev(broker: Path, data: Path, ending: signal.Signals) -> None:
     port = free_port()
     command = [str(broker), "dev", "--brokers", "1", "--port", str(port), "--dir", str(data)]
-    if version >= 2:
-        settings = ["offsets.topic.num.partitions", "transaction.state.log.num.partitions"]
-        settings += ["transaction.state.log.replication.factor", "transaction.state.log.min.isr"]
-        command += ["--format", "json", *(f"--override={key}=1" for key in settings)]
+    settings = ["offsets.topic.num.partitions", "transaction.state.log.num.partitions"]
+    settings += ["transaction.state.log.replication.factor", "transaction.state.log.min.isr"]
+    command += ["--format", "json", *(f"--override={key}=1" for key in settings)]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as cluster:
         try:
             assert cluster.stdout is not None
             ready = cluster.stdout.readline()
-            clients = fill(f"127.0.0.1:{port}", version)
+            clients = fill(f"127.0.0.1:{port}")
         finally:
             cluster.send_signal(ending)
         cluster.communicate()
     del clients
-    if version >= 2:
-        (data.parent / "dev.json").write_text(json.dumps(json.loads(ready) | {"data": "data"}))
+    (data.parent / "dev.json").write_text(json.dumps(json.loads(ready) | {"data": "data"}))
 
 
-def freeze_tiered(broker: Path, data: Path, ending: signal.Signals) -> None:
+def store_tiered(broker: Path, data: Path, ending: signal.Signals) -> None:
     topics = ["offsets.topic", "transaction.state.log", "share.coordinator.state.topic"]
     settings = [*(f"{topic}.num.partitions=1" for topic in topics), "log.segment.delete.delay.ms=100"]
     command = [str(broker), "dev", "--tiered", "--brokers", "1", "--port", "0", "--format", "json", "--dir", data.name]
@@ -216,20 +219,24 @@ def freeze_tiered(broker: Path, data: Path, ending: signal.Signals) -> None:
         cluster.communicate()
 
 
-def freeze_broker(broker: Path, out: Path, version: int) -> None:
-    def record_end(data: Path) -> None:
-        (data / "ended-ms.txt").write_text(str(time.time_ns() // 1_000_000))
+def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+    entry.uid = entry.gid = entry.mtime = 0
+    entry.uname = entry.gname = ""
+    return entry
 
-    # Version 6 has no new format of the broker.
-    if version == 6:
-        return
-    for name, ending in ENDINGS.items():
-        # Version 5 has the data directories of version 4. Its store has an identity, and `broker dev` may print more.
-        if version < 5 or name == "stopped":
-            freeze_dev(broker, out / name, ending, version)
-            record_end(out / name)
-        if version in (3, 4):
-            freeze_secured(broker, out / f"secured-{name}", ending)
-            record_end(out / f"secured-{name}")
-        if version >= 4:
-            freeze_tiered(broker, out / f"tiered-{name}", ending)
+
+def main(commit: str, broker: Path) -> None:
+    with tempfile.TemporaryDirectory() as out:
+        for name, ending in ENDINGS.items():
+            for prefix, store in [("", store_dev), ("secured-", store_secured), ("tiered-", store_tiered)]:
+                data = Path(out, prefix + name)
+                store(broker, data, ending)
+                (data / "ended-ms.txt").write_text(str(time.time_ns() // 1_000_000))
+        with tarfile.open(HERE / f"{commit}.tar.gz", "x:gz") as archive:
+            archive.add(out, ".", filter=anonymous)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    main(sys.argv[1], Path(sys.argv[2]).resolve())

@@ -1,13 +1,12 @@
-//! `trial` keeps what its releases offered, and reads what they wrote.
+//! `trial` opens the data that each of its releases stored.
 
-#[path = "../../../released/mod.rs"]
-mod frozen;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod guests;
+mod samples;
 
-use frozen::{assert_kept, json, unpacked, unpacked_with};
+use samples::{assert_kept, json, unpacked, unpacked_with};
 use scenarios_application::Recording;
-use scenarios_application::simulated::CommandOptions;
+use scenarios_application::simulated::{CommandOptions, read_system};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -42,8 +41,8 @@ fn column(list: &Value, key: &str) -> BTreeSet<String> {
 
 #[test]
 fn the_catalog_keeps_its_names_and_exported_scenarios_stay_valid() {
-    let (catalog, mut checked) = (column(&trial_json(frozen::root(), "scenario list", 0), "name"), BTreeSet::new());
-    for dir in unpacked("trial", ..) {
+    let (catalog, mut checked) = (column(&trial_json(Path::new("."), "scenario list", 0), "name"), BTreeSet::new());
+    for dir in unpacked(..) {
         let dir = dir.path();
         let names = stems(&dir.join("catalog"));
         assert_kept("the catalog", &names, &catalog);
@@ -55,15 +54,23 @@ fn the_catalog_keeps_its_names_and_exported_scenarios_stay_valid() {
 
 #[test]
 fn the_scenarios_among_the_examples_stay_valid() {
-    for dir in frozen::releases(5..).map(|release| release.join("examples/operators")).filter(|dir| dir.exists()) {
+    for dir in samples::releases(5..).map(|release| release.join("examples/operators")).filter(|dir| dir.exists()) {
         let files: String = stems(&dir).iter().map(|name| format!(" {name}.toml")).collect();
         exits_with(&dir, &format!("scenario check{files}"), &[0]);
     }
 }
 
 #[test]
+fn a_system_file_keeps_its_services() {
+    let file = samples::releases(5..=5).next().unwrap().join("examples/shop/shop.toml");
+    let members = read_system(&file).unwrap().members;
+    let services: Vec<_> = members.iter().filter_map(|member| member.service.as_deref()).collect();
+    assert_eq!(services, ["db", "api", "intake", "relay", "ledger", "ledger"]);
+}
+
+#[test]
 fn a_run_keeps_its_checks_and_its_files() {
-    for dir in unpacked("trial", 2..) {
+    for dir in unpacked(2..) {
         let (dir, released) = (dir.path(), dir.path().join("runs/no-fault"));
         let current = trial_json(dir, "run no-fault.toml --seed 1 --out new", 0);
         assert_kept(
@@ -81,8 +88,8 @@ fn histories_keep_their_verdicts_and_their_allowed_losses() {
         let found = items(&judged["checks"]).filter(|check| check["allowed"] != 0 || check["violations"] != 0);
         found.map(|check| ["id", "allowed", "violations"].map(|key| check[key].to_string())).collect::<BTreeSet<_>>()
     };
-    let first = unpacked("trial", ..2).map(|dir| (dir, false));
-    for (dir, keeps_names) in first.chain(unpacked("trial", 2..).map(|dir| (dir, true))) {
+    let first = unpacked(..2).map(|dir| (dir, false));
+    for (dir, keeps_names) in first.chain(unpacked(2..).map(|dir| (dir, true))) {
         let dir = dir.path();
         for name in stems(&dir.join("runs")) {
             let [of_file, of_folder] = ["json", "folder.json"].map(|end| dir.join(format!("verdicts/{name}.{end}")));
@@ -108,7 +115,7 @@ fn histories_keep_their_verdicts_and_their_allowed_losses() {
 /// A seed belongs to one build, so the run may differ (13). The folder must not be invalid (14).
 #[test]
 fn the_folder_of_a_run_is_replayed() {
-    for dir in unpacked("trial", 2..) {
+    for dir in unpacked(2..) {
         let replayed = exits_with(dir.path(), "replay runs/no-fault", &[0, 13]);
         assert!(replayed.stdout.starts_with(b"PASS  no-fault"), "{replayed:?}");
         for name in stems(&dir.path().join("runs")) {
@@ -119,7 +126,7 @@ fn the_folder_of_a_run_is_replayed() {
 
 #[test]
 fn the_spec_of_a_folder_chooses_its_seed() {
-    for dir in unpacked("trial", 5..) {
+    for dir in unpacked(5..) {
         let file = dir.path().join("runs/no-fault/run.json");
         let mut results = json(&file);
         let seed = std::mem::replace(&mut results["seed"], "f".repeat(16).into());
@@ -132,7 +139,7 @@ fn the_spec_of_a_folder_chooses_its_seed() {
 
 #[test]
 fn a_replay_keeps_the_verdict_and_the_assumptions_of_its_folder() {
-    for dir in unpacked("trial", 6..) {
+    for dir in unpacked(6..) {
         for (name, code) in [("no-fault", 0), ("violation", 10), ("inconclusive", 11)] {
             let released = json(&dir.path().join(format!("runs/{name}/run.json")));
             let replayed = exits_with(dir.path(), &format!("replay runs/{name} --format json"), &[code, 13]);
@@ -146,7 +153,7 @@ fn a_replay_keeps_the_verdict_and_the_assumptions_of_its_folder() {
 
 #[test]
 fn the_folder_of_a_run_without_a_timeline_is_reported_as_it_was_written() {
-    for dir in unpacked("trial", ..3) {
+    for dir in unpacked(..3) {
         let runs = dir.path().join("runs");
         for name in stems(&runs) {
             let (words, folder) = (format!("report {name}"), runs.join(&name));
@@ -185,7 +192,7 @@ fn assert_values_kept(path: &str, released: &Value, current: &Value) {
 
 #[test]
 fn a_timeline_gives_the_results_and_the_page_of_its_run() {
-    for dir in unpacked("trial", 3..) {
+    for dir in unpacked(3..) {
         let runs = dir.path().join("runs");
         for name in stems(&runs) {
             let (words, folder) = (format!("report {name}"), runs.join(&name));
@@ -202,7 +209,7 @@ fn a_timeline_gives_the_results_and_the_page_of_its_run() {
 /// With another build the responses may differ (13), but the recorded requests must arrive.
 #[test]
 fn the_recording_of_outside_clients_is_replayed() {
-    for dir in unpacked("trial", 3..5) {
+    for dir in unpacked(3..5) {
         let printed = String::from_utf8(exits_with(dir.path(), "replay runs/serve", &[0, 13]).stdout).unwrap();
         assert!(printed.contains("billing-in and billing-out ("), "{printed}");
     }
@@ -210,7 +217,7 @@ fn the_recording_of_outside_clients_is_replayed() {
 
 #[test]
 fn a_recording_keeps_its_check_and_its_assertions() {
-    for dir in unpacked("trial", 5..) {
+    for dir in unpacked(5..) {
         let printed = String::from_utf8(exits_with(dir.path(), "replay runs/serve", &[10, 13]).stdout).unwrap();
         for part in ["billing-in and billing-out (", "The check passed: checked", "failed: balanced"] {
             assert!(printed.contains(part), "{part}: {printed}");
@@ -220,7 +227,7 @@ fn a_recording_keeps_its_check_and_its_assertions() {
 
 #[test]
 fn a_stored_input_keeps_its_headers_its_times_and_its_bursts() {
-    for dir in unpacked("trial", 6..) {
+    for dir in unpacked(6..) {
         let read = |file: &str| std::fs::read(dir.path().join(file)).unwrap();
         let recording = Recording::decode(&read("runs/serve/outside.bin")).unwrap();
         let options = CommandOptions::decode(&read("runs/simulated/guests.bin")).unwrap();
@@ -236,8 +243,21 @@ fn a_stored_input_keeps_its_headers_its_times_and_its_bursts() {
 }
 
 #[test]
+fn a_recording_and_a_command_keep_whether_the_application_changes_values() {
+    for (number, changes_values) in [(6, false), (7, true)] {
+        let dir = unpacked(number..=number).next().unwrap();
+        let read = |file: &str| std::fs::read(dir.path().join(file)).unwrap();
+        let recording = Recording::decode(&read("runs/serve/outside.bin")).unwrap();
+        let options = CommandOptions::decode(&read("runs/simulated/guests.bin")).unwrap();
+
+        assert_eq!(recording.plan.goal.changes_values, changes_values);
+        assert_eq!(options.goal.changes_values, changes_values);
+    }
+}
+
+#[test]
 fn the_folder_of_a_run_on_apache_kafka_keeps_its_version_and_its_log() {
-    for dir in unpacked_with("trial", 4.., "runs/kafka") {
+    for dir in unpacked_with(4.., "runs/kafka") {
         let refused = String::from_utf8(exits_with(dir.path(), "replay runs/kafka", &[2]).stderr).unwrap();
         assert!(refused.contains("replay runs/kafka --kafka 4.3.1"), "{refused}");
 
@@ -251,7 +271,7 @@ fn the_folder_of_a_run_on_apache_kafka_keeps_its_version_and_its_log() {
 
 #[test]
 fn shards_are_merged_with_the_same_results() {
-    for dir in unpacked("trial", 3..) {
+    for dir in unpacked(3..) {
         let merged = trial_json(dir.path(), "merge shards --out merged", 10);
         assert_values_kept("merged", &json(&dir.path().join("merged.json")), &merged);
         exits_with(dir.path(), &format!("check {}", merged["failures"][0]["folder"].as_str().unwrap()), &[10]);
@@ -260,7 +280,7 @@ fn shards_are_merged_with_the_same_results() {
 
 #[test]
 fn shards_without_a_violation_keep_their_verdict() {
-    for dir in unpacked("trial", 6..) {
+    for dir in unpacked(6..) {
         for (verdict, code) in [("pass", 0), ("inconclusive", 11)] {
             let merged = trial_json(dir.path(), &format!("merge {verdict}-shards --out merged"), code);
             assert_values_kept("merged", &json(&dir.path().join(format!("{verdict}-merged.json"))), &merged);
@@ -270,7 +290,7 @@ fn shards_without_a_violation_keep_their_verdict() {
 
 #[test]
 fn the_shards_of_a_hunt_keep_their_reduced_failure() {
-    for dir in unpacked("trial", 5..) {
+    for dir in unpacked(5..) {
         let merged = trial_json(dir.path(), "merge hunt-shards --out merged", 10);
         // Printed commands have the documented spelling of a flag.
         let released = json(&dir.path().join("hunt-merged.json")).to_string().replace(" --seeds ", " --runs ");
@@ -279,10 +299,37 @@ fn the_shards_of_a_hunt_keep_their_reduced_failure() {
     }
 }
 
+#[test]
+fn the_shards_of_each_kind_of_campaign_are_merged_with_the_same_results() {
+    for dir in unpacked(7..) {
+        for (kind, code) in [("shrunk", 10), ("accept", 0), ("swarm", 0), ("verify", 11), ("application", 0)] {
+            let merged = trial_json(dir.path(), &format!("merge {kind}-shards --out merged"), code);
+            assert_values_kept(kind, &json(&dir.path().join(format!("{kind}-merged.json"))), &merged);
+        }
+    }
+}
+
+#[test]
+fn shards_keep_their_ci_build() {
+    for dir in unpacked(7..) {
+        exits_with(dir.path(), "merge pass-shards --out merged --ci-build-id build-7", &[0]);
+        exits_with(dir.path(), "merge pass-shards --out merged --ci-build-id build-8", &[11]);
+    }
+}
+
+#[test]
+fn an_accept_file_still_tolerates_its_failures() {
+    for dir in unpacked(7..) {
+        let explore = "explore acks-1-forbidden.toml --runs 2 --no-shrink";
+        exits_with(dir.path(), explore, &[10]);
+        exits_with(dir.path(), &format!("{explore} --accept accept.txt"), &[0]);
+    }
+}
+
 /// A merge leaves out each file that it cannot read.
 #[test]
 fn a_corpus_keeps_its_scenarios() {
-    for dir in unpacked_with("trial", 5.., "corpus") {
+    for dir in unpacked_with(5.., "corpus") {
         exits_with(dir.path(), "merge corpus --corpus new", &[0]);
         assert_kept("the corpus", &stems(&dir.path().join("corpus")), &stems(&dir.path().join("new")));
     }
@@ -291,7 +338,7 @@ fn a_corpus_keeps_its_scenarios() {
 /// The histories cover 0 and 10.
 #[test]
 fn exit_codes_are_kept() {
-    for dir in unpacked("trial", 2..) {
+    for dir in unpacked(2..) {
         let dir = dir.path();
         std::fs::write(dir.join("empty.edn"), "").unwrap();
         std::fs::write(dir.join("invalid.toml"), "name =").unwrap();

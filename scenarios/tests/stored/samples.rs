@@ -1,7 +1,6 @@
-//! Reads what `freeze.py` recorded of each release. The tests of both programs include this module.
+//! Unpacks the samples that `store.py` saved in `releases/`.
 //!
-//! A release has only what differs from the earlier ones, so a test must read all of them.
-#![allow(dead_code, reason = "each test uses a part of this module")]
+//! A release stores only the formats that it changed, so a test must read the samples of all releases.
 
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -10,32 +9,29 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
 
-/// Each release with its number, which up to 5 is also the version of its run folders. Of the first, only the data is kept.
-const RELEASES: [(&str, u8); 6] =
-    [("7e41871", 1), ("154ba51", 2), ("55cbfc5", 3), ("7e3fd76", 4), ("e153dd3", 5), ("8a84836", 6)];
+/// The commit and the number of each release.
+const RELEASES: [(&str, u8); 7] =
+    [("7e41871", 1), ("154ba51", 2), ("55cbfc5", 3), ("7e3fd76", 4), ("e153dd3", 5), ("8a84836", 6), ("18879126", 7)];
 
-/// The root of the repository.
-pub fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().find(|dir| dir.join("released").is_dir()).unwrap()
+/// The folder of each release whose number is in the range.
+pub fn releases(numbers: impl RangeBounds<u8>) -> impl Iterator<Item = PathBuf> {
+    let chosen = RELEASES.iter().filter(move |(_, number)| numbers.contains(number));
+    chosen.map(|(commit, _)| Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored/releases").join(commit))
 }
 
-pub fn releases(versions: impl RangeBounds<u8>) -> impl Iterator<Item = PathBuf> {
-    let chosen = RELEASES.iter().filter(move |(_, version)| versions.contains(version));
-    chosen.map(|(name, _)| root().join("released").join(name))
-}
-
-/// A copy of what `program` wrote, for each release with one of these versions.
-pub fn unpacked(program: &str, versions: impl RangeBounds<u8>) -> impl Iterator<Item = TempDir> {
-    releases(versions).map(move |release| {
-        let (dir, archive) = (tempfile::tempdir().unwrap(), release.join(format!("{program}.tar.gz")));
+/// A copy of the samples of each release whose number is in the range.
+pub fn unpacked(numbers: impl RangeBounds<u8>) -> impl Iterator<Item = TempDir> {
+    releases(numbers).map(|release| {
+        let archive = release.join("trial.tar.gz");
+        let dir = tempfile::tempdir().unwrap();
         assert!(Command::new("tar").arg("-xmzf").arg(archive).current_dir(&dir).status().unwrap().success());
         dir
     })
 }
 
-/// The same for those of them that have this sample. At least one must have it.
-pub fn unpacked_with(program: &str, versions: impl RangeBounds<u8>, sample: &str) -> Vec<TempDir> {
-    let dirs: Vec<_> = unpacked(program, versions).filter(|dir| dir.path().join(sample).exists()).collect();
+/// Like [`unpacked`], but skips the releases that lack `sample`. Panics if all of them lack it.
+pub fn unpacked_with(numbers: impl RangeBounds<u8>, sample: &str) -> Vec<TempDir> {
+    let dirs: Vec<_> = unpacked(numbers).filter(|dir| dir.path().join(sample).exists()).collect();
     assert!(!dirs.is_empty(), "no release has {sample}");
     dirs
 }
@@ -45,7 +41,7 @@ pub fn json(path: &Path) -> Value {
     serde_json::from_slice(&bytes).unwrap()
 }
 
-/// Accepts additions and refuses removals.
+/// Asserts that `current` contains all of `released`. It may contain more.
 pub fn assert_kept(what: &str, released: &BTreeSet<String>, current: &BTreeSet<String>) {
     assert!(!released.is_empty(), "{what}: nothing to compare");
     let removed: Vec<_> = released.difference(current).collect();

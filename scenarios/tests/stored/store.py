@@ -1,98 +1,73 @@
 #!/usr/bin/env python3
-"""Records what a release offers and writes: `released/freeze.py COMMIT FOLDER_WITH_ITS_BINARIES`.
+"""Saves samples of the data that a release of `trial` writes, in releases/COMMIT.
 
-It leaves out the examples, schemas, catalog files, help texts and public paths that an earlier release has.
+    store.py COMMIT PATH_OF_ITS_TRIAL SAMPLE...
 
-Needs confluent-kafka, kcat, cc, Java, Maven, Node, and in KAFKA_LIBS the folder with the jars of .ci/kafka/pom.xml.
-The tests that read the result are listed in CONTRIBUTING.md.
+Name the samples whose format the release changed. They need confluent-kafka, kcat, cc and Node, and `kafka` also needs
+Java and Maven.
 """
 
+import argparse
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
 import tarfile
 import tempfile
-from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
 
-from data_directories import freeze_broker
-from public_paths import freeze_paths
-
 HERE = Path(__file__).resolve().parent
-# The number of each release but the latest. Up to 5, it is also the version of its run folders.
-VERSIONS = {"7e41871": 1, "154ba51": 2, "55cbfc5": 3, "7e3fd76": 4, "e153dd3": 5}
-LATEST = 6
-# The first version that can run the scenarios whose names begin with this word.
-FIRST_VERSIONS = {"transactions": 2, "tiered": 4, "mark": 6}
-# Version 5 has the histories of version 4, so one run for each kind of clients is enough.
-RUNS_OF_VERSION_5 = ("no-fault", "transactions", "tiered-groups")
-COPIES = ["--copies", "orders:invoices", "--records", "20", "--expect", "at-least-once"]
+SCENARIOS = HERE.parents[1]
+COPIES = ["--copies", "orders:invoices", "--expect", "at-least-once"]
 KCAT = "kcat -b 127.0.0.1:9092 -K :"
-COPIER = ["sh", "-c", f"{KCAT} -C -e -t orders | {KCAT} -P -t invoices"]
-# Lets the page's own module write the link to a run of the playground.
+COPIER = f"{KCAT} -C -e -t orders | {KCAT} -P -t invoices"
+PROGRAMS = ["asserts.sh", "billing.py", "hello.c"]
+COMPOSE = """services:
+  kafka:
+    image: apache/kafka:4.3.1
+  writer:
+    image: shell:1
+    command: [sh, -c, "echo booked > /data/state; exec 3<>/dev/tcp/kafka/9092; while :; do sleep 1; done"]
+    volumes: ["data:/data"]
+  dashboard:
+    image: dashboard:1
+"""
+# The page's own module writes the link to a run of the playground.
 LINK_WRITER = """
-const { fragmentOf } = await import(`data:text/javascript,${encodeURIComponent(process.argv[1])}`);
-console.log(await fragmentOf(JSON.parse(process.argv[2])));
+const { fragmentOf, viewpointSuffix } = await import(`data:text/javascript,${encodeURIComponent(process.argv[1])}`);
+const run = JSON.parse(process.argv[2]);
+console.log(await fragmentOf(run) + viewpointSuffix(run.viewpoint));
 """
 
 
-def output(*command: str | Path) -> str:
-    return subprocess.run(command, check=True, capture_output=True, text=True, cwd=HERE.parent).stdout
-
-
-def write(path: Path, text: str) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(text)
-
-
-def help_texts(program: Path, *words: str) -> dict[str, str]:
-    text = output(program, *words, "--help")
-    texts = {" ".join(words): text}
-    # The commands can stand under several headings.
-    commands = re.split(r"\n(?:Arguments|Options):\n", text)[0]
-    for command in re.findall(r"^  (\S+)", commands, re.MULTILINE):
-        if command != "help":
-            texts |= help_texts(program, *words, command)
-    return texts
-
-
-def earlier_texts() -> set[str]:
-    """The catalog files, schemas and help texts of the releases that are frozen."""
-    texts = {file.read_text() for file in HERE.glob("*/schemas/*")}
-    helps = [json.loads(file.read_text()) for file in HERE.glob("*/*-help.json")]
-    for path in HERE.glob("*/*.tar.gz"):
-        with tarfile.open(path) as archive:
-            for entry in archive:
-                file = archive.extractfile(entry)
-                if file and entry.name == "./help.json":
-                    helps.append(json.load(file))
-                elif file and entry.name.startswith("./catalog/"):
-                    texts.add(file.read().decode())
-    return texts | {text for commands in helps for text in commands.values()}
-
-
 @dataclass
-class Trial:
-    """Runs the `trial` of a release in the folder `out`."""
+class Release:
+    """Runs the `trial` of a release in the folder `out`, which becomes the archive."""
 
+    commit: str
     binary: Path
     out: Path
-    version: int
 
-    def run(self, *words: str, codes: tuple[int, ...] = (0, 10)) -> subprocess.CompletedProcess[str]:
-        # A run records its command, and a simulated one also its variables. They must not have a path of this machine.
+    def write(self, name: str, text: str) -> None:
+        path = self.out / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+
+    def run(self, *words: str, codes: tuple[int, ...] = (0,), stdin: str = "") -> subprocess.CompletedProcess[str]:
+        # A run records its command and its variables, which must not contain a path of this machine.
         variables = {"PATH": os.defpath, "LANG": "C.UTF-8"}
         if words[0] == "serve":
             variables["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), os.defpath])
         if "--kafka" in words:
             variables["HOME"] = str(Path.home())
+        if "--compose" in words:
+            variables["XDG_CACHE_HOME"] = str(self.out / "target")
         done = subprocess.run(
             ["trial", *words],
             executable=self.binary,
+            input=stdin,
             capture_output=True,
             text=True,
             cwd=self.out,
@@ -102,134 +77,144 @@ class Trial:
         assert done.returncode in codes, done
         return done
 
-    def record(self, name: str, command: str, *words: str, codes: tuple[int, ...] = (0, 10)) -> None:
+    def store_run(self, name: str, command: str, *words: str, codes: tuple[int, ...] = (0,)) -> None:
+        """Stores a run folder, and the verdicts of `trial check` for the folder and for its history alone."""
         self.run(command, "--seed", "1", "--out", f"runs/{name}", *words, codes=codes)
-        # From version 3, a folder also has findings that its history alone does not show.
-        of_folder = [(f"{name}.folder", name)] if self.version >= 3 else []
-        for file, history in [(name, f"{name}/history.jsonl"), *of_folder]:
-            checked = self.run("check", f"runs/{history}", "--format", "json", codes=(0, *codes))
+        for file, history in [(name, f"{name}/history.jsonl"), (f"{name}.folder", name)]:
+            checked = self.run("check", f"runs/{history}", "--format", "json", codes=(0, 10, 11))
             verdict = json.loads(checked.stdout)[0] | {"exit": checked.returncode}
-            write(self.out / "verdicts" / f"{file}.json", json.dumps(verdict))
+            self.write(f"verdicts/{file}.json", json.dumps(verdict))
 
-    def record_shards(self, prefix: str, command: str, *words: str) -> None:
+    def store_shards(self, prefix: str, code: int, command: str, *words: str) -> None:
+        """Stores two shards, and the JSON of their merge, which must exit with `code`."""
         for shard in ("0/2", "1/2"):
             self.run(command, "--shard", shard, "--out", f"{prefix}shards", *words, codes=(0, 10, 11))
-        merged = self.run("merge", f"{prefix}shards", "--out", "merged", "--format", "json", codes=(0, 10, 11))
-        write(self.out / f"{prefix}merged.json", merged.stdout)
+        merged = self.run("merge", f"{prefix}shards", "--out", "merged", "--format", "json", codes=(code,))
+        self.write(f"{prefix}merged.json", merged.stdout)
         shutil.rmtree(self.out / "merged")
 
 
-def record_hunt(trial: Trial, runs: int) -> None:
-    # This copier ignores a refused write, so the hunt has a failure to reduce.
-    hunt = ["hunt", "one-broker.toml", "--simulated", "--runs", str(runs), "--tries", "1"]
-    trial.record_shards("hunt-", *hunt, *COPIES, "--", *COPIER[:-1], f"{COPIER[-1]}; true")
+def catalog(release: Release) -> None:
+    """Exports the scenarios of the catalog that no earlier release has stored."""
+    known = set()
+    for path in HERE.glob("releases/*/trial.tar.gz"):
+        with tarfile.open(path) as archive:
+            files = (archive.extractfile(entry) for entry in archive if entry.name.startswith("./catalog/"))
+            known |= {file.read().decode() for file in files if file}
+
+    for listed in json.loads(release.run("scenario", "list", "--format", "json").stdout):
+        text = release.run("scenario", "show", listed["name"]).stdout
+        if text not in known:
+            release.write(f"catalog/{listed['name']}.toml", text)
 
 
-def record_version_5(trial: Trial) -> None:
-    """Records a feed with a check, a system, a bundle, the shards of a hunt, and a corpus."""
-    feed = ["--feed", "orders", "--records", "7"]
-    trial.record("checked", "run", "one-broker.toml", *feed, "--check", "echo checked", "--", *COPIER)
-    trial.record("system", "run", "no-fault.toml", "--system", "system.toml")
-
-    subprocess.run(["cc", "-Os", "-s", "-nostdlib", "-static-pie", "-o", "hello", "hello.c"], cwd=trial.out, check=True)
-    # The run is inconclusive, because this program is not a client.
-    trial.run("run", "one-broker.toml", "--seed", "1", "--out", "packed", "--", "./hello", codes=(11,))
-    trial.run("pack", "packed", "--out", "bundle.tar")
-    # Only the bundle may have them.
-    shutil.rmtree(trial.out / "packed")
-    (trial.out / "hello").unlink()
-
-    record_hunt(trial, runs=2)
-    trial.run("explore", "--swarm", "--seeds", "1", "--no-shrink", "--corpus", "corpus")
-    shutil.rmtree(trial.out / "target")
+def histories(release: Release) -> None:
+    for file in sorted((HERE / "inputs/scenarios").glob("*.toml")):
+        release.store_run(file.stem, "run", file.name, codes=(0, 10, 11))
 
 
-def record_version_6(trial: Trial) -> None:
-    """Records a folder and shards with each verdict, and an input with headers, times and bursts."""
-    write(trial.out / "server.properties", "default.replication.factor=3\nmin.insync.replicas=2\nnum.partitons=2\n")
-    trial.record("no-fault", "run", "no-fault.toml", "--config", "server.properties", codes=(0,))
-    trial.record("violation", "run", "acks-1-forbidden.toml", codes=(10,))
-    trial.record("inconclusive", "run", "mark-not-reached.toml", codes=(11,))
+def runs(release: Release) -> None:
+    """Stores a run folder with each verdict."""
+    release.write("server.properties", "default.replication.factor=3\nmin.insync.replicas=2\nnum.partitons=2\n")
+    release.store_run("no-fault", "run", "no-fault.toml", "--config", "server.properties")
+    release.store_run("violation", "run", "acks-1-forbidden.toml", codes=(10,))
+    release.store_run("inconclusive", "run", "mark-not-reached.toml", codes=(11,))
 
-    trial.record_shards("", "explore", "no-fault.toml", "acks-1-forbidden.toml", "--runs", "4", "--no-shrink")
-    trial.record_shards("pass-", "explore", "no-fault.toml", "--runs", "2")
-    trial.record_shards("inconclusive-", "explore", "mark-not-reached.toml", "--runs", "2")
-    record_hunt(trial, runs=2)
 
-    feed = ["--copies", "orders:invoices", "--expect", "at-least-once", "--rate", "10/s", "--burst", "2"]
+def kafka(release: Release) -> None:
+    release.store_run("kafka", "run", "leader-change.toml", "--kafka", "4.3.1")
+    release.store_run("kafka-known-bug", "run", "late-registration", "--kafka", "4.3.1", codes=(10,))
+
+
+def applications(release: Release) -> None:
+    """Stores the recording of external clients, and the options of a command and of a system."""
+    feed = [*COPIES, "--changes-values", "--rate", "10/s", "--burst", "2"]
     feed += ["--input", "records.jsonl", "--input-format", "json"]
-    checks = ["--check", "echo checked", "--", "sh", "asserts.sh"]
-    trial.record("serve", "serve", "--port", "0", *feed, *checks, "python", "billing.py")
-    copier = ["sh", "-c", f"{KCAT} -C -c 4 -t orders | {KCAT} -P -t invoices"]
+    billing = ["--check", "echo checked", "--", "sh", "asserts.sh", "python", "billing.py"]
+    release.store_run("serve", "serve", "--port", "0", *feed, *billing, codes=(10,))
+
     options = ["--instances", "2", "--date", "2026-03-02"]
-    trial.record("simulated", "run", "one-broker.toml", *feed, *options, "--", *copier)
-    shutil.rmtree(trial.out / "target", ignore_errors=True)
+    copier = ["sh", "-c", COPIER.replace("-e", "-c 4")]
+    release.store_run("simulated", "run", "one-broker.toml", *feed, *options, "--", *copier)
+    checked = ["--feed", "orders", "--records", "7", "--check", "echo checked"]
+    release.store_run("checked", "run", "one-broker.toml", *checked, "--", "sh", "-c", COPIER)
+    release.store_run("system", "run", "no-fault.toml", "--system", "system.toml")
 
 
-def record_playground_link(binary: Path, commit: str) -> None:
-    request = json.dumps({"challenge": "two-faults", "seed": "7"})
-    answer = json.loads(subprocess.check_output([binary, "playground-run"], input=request, text=True))
-    run = {key: answer[key] for key in ("scenario", "seed", "challenge", "verdict")}
+def containers(release: Release) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        shutil.copy("/bin/true", Path(folder, "copy"))
+        subprocess.run(["bash", SCENARIOS / "tests/inputs/image.sh", "images.tar"], cwd=folder, check=True)
+        shutil.copy(Path(folder, "images.tar"), release.out)
 
-    module = output("git", "show", f"{commit}:scenarios/playground/page/link.js")
-    link = output("node", "--input-type=module", "--eval", LINK_WRITER, module, json.dumps(run))
-    write(HERE / commit / "playground-link.json", json.dumps({"link": link.strip()} | run, indent=2) + "\n")
-
-
-def freeze_trial(binary: Path, out: Path, version: int) -> None:
-    trial = Trial(binary, out, version)
-    write(out / "scenario-schema.json", output(binary, "scenario", "schema"))
-    for listed in json.loads(output(binary, "scenario", "list", "--format", "json")):
-        write(out / "catalog" / f"{listed['name']}.toml", output(binary, "scenario", "show", listed["name"]))
-    for file in sorted((HERE / "scenarios").glob("*.toml")):
-        if version >= FIRST_VERSIONS.get(file.stem.split("-")[0], 1):
-            write(out / file.name, file.read_text())
-            if version < 5 or version == 5 and file.stem in RUNS_OF_VERSION_5:
-                trial.record(file.stem, "run", file.name)
-
-    if version >= 3:
-        shutil.copytree(HERE / "programs", out, dirs_exist_ok=True)
-        write(out / "billing.py", (HERE.parent / "scenarios/examples/applications/billing.py").read_text())
-    if version >= 4:
-        write(out / "one-broker.toml", 'name = "one-broker"\ncluster = { brokers = 1, controllers = 0 }\n')
-    if version in (3, 4, 5):
-        checks = ["--check", "echo checked", "--", "sh", "asserts.sh"] if version >= 5 else ["--"]
-        trial.record("serve", "serve", "--port", "0", *COPIES, *checks, "python", "billing.py")
-        trial.record_shards("", "explore", "no-fault.toml", "acks-1-forbidden.toml", "--seeds", "6", "--no-shrink")
-    if version in (4, 5):
-        trial.record("simulated", "run", "one-broker.toml", "--instances", "2", *COPIES, "--", *COPIER)
-    if version == 4:
-        trial.record("kafka", "run", "leader-change.toml", "--kafka", "4.3.1")
-        trial.record("kafka-known-bug", "run", "late-registration", "--kafka", "4.3.1")
-    if version == 5:
-        record_version_5(trial)
-    if version == 6:
-        record_version_6(trial)
-    # Pages are large, and no command reads them.
-    for page in out.rglob("*.html"):
-        page.unlink()
+    release.write("compose.yaml", COMPOSE)
+    flags = ["--compose", "compose.yaml", "--service", "writer", "--images", "images.tar"]
+    release.store_run("compose", "run", "no-fault.toml", *flags, "--check", "cat $KAFKA_TRIAL_HOSTS/writer/data/state")
+    (release.out / "images.tar").unlink()
 
 
-def sources(commit: str, pattern: str) -> dict[str, str]:
-    """The text of each file whose path ends with the pattern, by that end."""
-    files = output("git", "ls-tree", "-r", "--name-only", commit).splitlines()
-    found = (re.search(f"/({pattern})$", file) for file in files if not re.search("^released/|/src/", file))
-    return {end[1]: output("git", "show", f"{commit}:{end.string}") for end in found if end}
+def bundle(release: Release) -> None:
+    compiler = ["cc", "-Os", "-s", "-nostdlib", "-static-pie"]
+    subprocess.run([*compiler, "-o", "hello", "hello.c"], cwd=release.out, check=True)
+    # The run is inconclusive, because this program is not a client.
+    release.run("run", "one-broker.toml", "--seed", "1", "--out", "target/packed", "--", "./hello", codes=(11,))
+    release.run("pack", "target/packed", "--out", "bundle.tar")
+    # Only the bundle may contain the program.
+    (release.out / "hello").unlink()
 
 
-def freeze_examples(commit: str) -> None:
-    """An example is one file or one folder. It is kept as a whole, with the modules that it includes."""
-    examples: dict[str, dict[str, str]] = defaultdict(dict)
-    for path, text in sources(commit, r"examples/(?!project/.*toml).*\.(?:rs|py|java|mjs|toml|sql)").items():
-        examples[path.split("/")[1]][path] = text
+def shards(release: Release) -> None:
+    """Stores the shards of each kind of campaign, and of each verdict."""
+    failing = ["explore", "no-fault.toml", "acks-1-forbidden.toml", "--runs", "4"]
+    release.store_shards("", 10, *failing, "--no-shrink")
+    release.store_shards("pass-", 0, "explore", "no-fault.toml", "--runs", "2", "--ci-build-id", "build-7")
+    release.store_shards("inconclusive-", 11, "explore", "mark-not-reached.toml", "--runs", "2")
+    release.store_shards("shrunk-", 10, *failing)
 
-    for files in examples.values():
-        if all(text in map(Path.read_text, HERE.glob(f"*/{path}")) for path, text in files.items()):
-            continue
-        modules = re.findall(r"^mod (\w+);", "".join(files.values()), re.MULTILINE)
-        for part in [files, *(examples.get(module, {}) for module in modules)]:
-            for path, text in part.items():
-                write(HERE / commit / path, text)
+    failures = json.loads((release.out / "merged.json").read_text())["failures"]
+    release.write("accept.txt", "# Known failures.\n" + "".join(f"{failure['signature']}\n" for failure in failures))
+    release.store_shards("accept-", 0, *failing, "--accept", "accept.txt")
+
+    release.store_shards("swarm-", 0, "explore", "--swarm", "--campaign", "1", "--runs", "2")
+    release.store_shards("verify-", 11, "verify", "--campaign", "1", "--time", "1s", "--jobs", "1")
+
+    copies = [*COPIES, "--records", "20", "--", "sh", "-c"]
+    release.store_shards("application-", 0, "explore", "one-broker.toml", "--runs", "2", *copies, COPIER)
+    # This copier ignores a refused write, so the hunt has a failure to shrink.
+    hunt = ["hunt", "one-broker.toml", "--simulated", "--runs", "4", "--tries", "1"]
+    release.store_shards("hunt-", 10, *hunt, *copies, f"{COPIER}; true")
+
+
+def corpus(release: Release) -> None:
+    release.run("explore", "--swarm", "--runs", "1", "--no-shrink", "--corpus", "corpus")
+
+
+def link(release: Release) -> None:
+    """Stores a link to the second part of a challenge, with a moment and a view."""
+    cut = {"at": "3s", "partition": {"groups": [["broker-1"], ["rest"]], "for": "8s"}}
+    run = {"challenge": "two-faults", "seed": "7"}
+    for request in [
+        {"edit": {"set": ["acks", "1"]}},
+        {"edit": {"add": cut}},
+        {"edit": {"set": ["acks", "all"]}, "prevent": True},
+    ]:
+        answer = json.loads(release.run("playground-run", stdin=json.dumps(run | request)).stdout)
+        assert "error" not in answer, answer
+        run["scenario"] = answer["scenario"]
+    sample = {key: answer[key] for key in ("scenario", "seed", "challenge", "prevent", "verdict")}
+    sample["viewpoint"] = {"time": 4_250_999, "partition": "orders-0", "view": "election"}
+
+    source = f"{release.commit}:scenarios/playground/page/link.js"
+    module = subprocess.check_output(["git", "show", source], cwd=HERE, text=True)
+    node = ["node", "--input-type=module", "--eval", LINK_WRITER, module, json.dumps(sample)]
+    text = json.dumps({"link": subprocess.check_output(node, text=True).strip()} | sample, indent=2)
+    (HERE / "releases" / release.commit / "playground-link.json").write_text(text + "\n")
+
+
+SAMPLES = {
+    store.__name__: store
+    for store in (catalog, histories, runs, kafka, applications, containers, bundle, shards, corpus, link)
+}
 
 
 def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
@@ -238,33 +223,32 @@ def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
     return entry
 
 
-def main(commit: str, binaries: Path) -> None:
-    release, version = HERE / commit, VERSIONS.get(commit, LATEST)
-    known = earlier_texts()
-    release.mkdir()
-    freeze_paths(commit)
-    # The interfaces of 154ba51 replaced those of the first release, so only its data is kept.
-    if version >= 2:
-        freeze_examples(commit)
-        for path, text in sources(commit, r"schemas/.*\.json").items():
-            if text not in known:
-                write(release / path, text)
-    if version == 6:
-        record_playground_link(binaries / "trial", commit)
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("commit")
+    parser.add_argument("trial", type=Path)
+    parser.add_argument("samples", nargs="+", choices=SAMPLES)
+    args = parser.parse_args()
+    folder = HERE / "releases" / args.commit
+    if (folder / "trial.tar.gz").exists():
+        parser.error(f"{folder} already contains samples, which must never change")
+    folder.mkdir(exist_ok=True)
 
-    for name, freeze in [("trial", freeze_trial), ("broker", freeze_broker)]:
-        with tempfile.TemporaryDirectory() as out, tarfile.open(release / f"{name}.tar.gz", "w:gz") as archive:
-            if version >= 2:
-                changed = {words: text for words, text in help_texts(binaries / name).items() if text not in known}
-                write(Path(out, "help.json"), json.dumps(changed))
-            freeze(binaries / name, Path(out), version)
-            for file in list(Path(out).glob("catalog/*")):
-                if file.read_text() in known:
-                    file.unlink()
+    with tempfile.TemporaryDirectory() as out:
+        release = Release(args.commit, args.trial.resolve(), Path(out))
+        for file in [*HERE.glob("inputs/*/*"), SCENARIOS / "examples/applications/billing.py"]:
+            shutil.copy(file, out)
+        release.write("one-broker.toml", 'name = "one-broker"\ncluster = { brokers = 1, controllers = 0 }\n')
+        for name in args.samples:
+            SAMPLES[name](release)
+
+        # The archive contains only data. No command reads the pages.
+        shutil.rmtree(release.out / "target", ignore_errors=True)
+        for file in [*release.out.rglob("*.html"), *(release.out / name for name in PROGRAMS)]:
+            file.unlink()
+        with tarfile.open(folder / "trial.tar.gz", "w:gz") as archive:
             archive.add(out, ".", filter=anonymous)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
-        sys.exit(__doc__)
-    main(sys.argv[1], Path(sys.argv[2]).resolve())
+    main()

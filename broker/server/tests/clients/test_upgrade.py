@@ -15,7 +15,7 @@ from testbed import BROKER, Process, run, until
 
 pytestmark = pytest.mark.long
 
-RELEASE = "8a84836"
+RELEASE = "18879126"
 ROOT = Path(__file__).resolve().parents[4]
 SECONDS = 90
 

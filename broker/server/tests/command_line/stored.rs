@@ -1,7 +1,7 @@
-//! The tiered records, share groups and streams groups of each release open. released/data_directories.py wrote them.
+//! The tiered records, share groups and streams groups of each release open. broker/tests/stored/store.py wrote them.
 
-use super::frozen;
 use super::operation::Running;
+use super::samples;
 use broker_client::{AutoOffsetReset, Client, ClientConfig, Consumer, ConsumerConfig};
 use broker_client::{ShareConfig, ShareConsumer};
 use broker_env::TokioEnv;
@@ -47,7 +47,7 @@ async fn assert_whole(client: &Client) {
 #[test]
 fn the_store_and_the_newer_groups_of_a_release_are_whole() {
     let mut has_met_identity = false;
-    for dir in frozen::unpacked_with("broker", 4.., "tiered-stopped") {
+    for dir in samples::unpacked_with(4.., "tiered-stopped") {
         for name in ["tiered-stopped", "tiered-killed"] {
             let data = dir.path().join(name);
             assert!(!data.join("broker-1/orders-0/00000000000000000000.log").exists(), "only the store has it");
@@ -67,7 +67,7 @@ fn the_store_and_the_newer_groups_of_a_release_are_whole() {
 #[test]
 fn the_store_of_a_release_is_served_but_not_adopted_while_it_lacks_an_object() {
     let entries = |folder: &Path| folder.read_dir().unwrap().map(|entry| entry.unwrap().path());
-    for dir in frozen::unpacked("broker", 4..=4) {
+    for dir in samples::unpacked(4..=4) {
         let (data, aside) = (dir.path().join("tiered-stopped"), dir.path().join("aside"));
         let objects = entries(&data.join("store")).flat_map(|folder| entries(&folder));
         // Only a follower would need this one.

@@ -1,7 +1,7 @@
-//! The data directories of each release open with all that they contain. released/data_directories.py wrote them.
+//! The data directories of each release open with all that they contain. broker/tests/stored/store.py wrote them.
 
-#[path = "../../../../released/mod.rs"]
-mod frozen;
+#[path = "../../../tests/stored/mod.rs"]
+mod samples;
 
 use super::{CONTROLLER, Cluster, env, in_the_real_world, partition, record};
 use broker_client::{
@@ -54,7 +54,7 @@ impl Env for Past {
 
 /// The world at the moment when the release ended its work on `data`.
 fn past(data: &Path) -> SharedEnv {
-    let ago_ms = env().wall().0 - frozen::json(&data.join("ended-ms.txt")).as_i64().unwrap();
+    let ago_ms = env().wall().0 - samples::json(&data.join("ended-ms.txt")).as_i64().unwrap();
     Arc::new(Past { world: env(), ago_ms })
 }
 
@@ -165,7 +165,7 @@ async fn assert_secured_whole(data: &Path) {
 }
 
 fn opens(name: &str) {
-    for dir in frozen::unpacked("broker", ..2) {
+    for dir in samples::unpacked(..2) {
         in_the_real_world(async {
             let cluster = start(&dir.path().join(name), "").await;
             let all = read(&cluster.client(), IsolationLevel::ReadCommitted).await;
@@ -174,10 +174,10 @@ fn opens(name: &str) {
         });
     }
     let secured = format!("secured-{name}");
-    for dir in frozen::unpacked_with("broker", 3.., &secured) {
+    for dir in samples::unpacked_with(3.., &secured) {
         in_the_real_world(assert_secured_whole(&dir.path().join(&secured)));
     }
-    for dir in frozen::unpacked_with("broker", 2.., name) {
+    for dir in samples::unpacked_with(2.., name) {
         in_the_real_world(async {
             let cluster = start(&dir.path().join(name), "").await;
             assert_whole(&cluster.client()).await;
@@ -197,7 +197,7 @@ fn the_data_of_a_release_that_was_killed_is_whole() {
 
 #[test]
 fn the_records_of_a_release_expire_only_after_its_owner_turns_cleanup_on() {
-    for dir in frozen::unpacked("broker", 2..=2) {
+    for dir in samples::unpacked(2..=2) {
         in_the_real_world(async {
             let often = "log.retention.check.interval.ms=10\nlog.initial.task.delay.ms=0";
             let cluster = start(&dir.path().join("stopped"), often).await;

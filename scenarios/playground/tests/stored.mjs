@@ -1,6 +1,6 @@
-// Opens the link of each released playground with the page's own module, and runs what it holds. released/freeze.py wrote the links.
+// Opens the stored link of each release with the page's own module, and runs its scenario.
 //
-//   node released.mjs TRIAL
+//   node stored.mjs TRIAL
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -8,16 +8,17 @@ import { existsSync, readFileSync, readdirSync } from 'node:fs'
 
 const [trial] = process.argv.slice(2)
 const source = readFileSync(new URL('../page/link.js', import.meta.url), 'utf8')
-const { questionOf } = await import(`data:text/javascript,${encodeURIComponent(source)}`)
+const { questionOf, viewpointOf } = await import(`data:text/javascript,${encodeURIComponent(source)}`)
 
-const releases = new URL('../../../released/', import.meta.url)
+const releases = new URL('../../tests/stored/releases/', import.meta.url)
 const samples = readdirSync(releases).map((name) => new URL(`${name}/playground-link.json`, releases)).filter(existsSync)
 assert.notEqual(samples.length, 0, 'no release has a link')
 
 for (const sample of samples) {
-  const { link, verdict, ...released } = JSON.parse(readFileSync(sample, 'utf8'))
+  const { link, verdict, viewpoint, ...released } = JSON.parse(readFileSync(sample, 'utf8'))
   const question = await questionOf(link)
   assert.deepEqual(question, released)
+  assert.deepEqual(viewpointOf(link), { time: undefined, partition: undefined, view: undefined, ...viewpoint })
 
   const answer = JSON.parse(execFileSync(trial, ['playground-run'], { input: JSON.stringify(question), maxBuffer: 1 << 28 }))
   assert.equal(answer.error, undefined)
