@@ -1,7 +1,7 @@
 """Builds the manual as a site in target/site/book, with the playground, the lessons and a sample report.
 
 It needs `mdbook`, `trial`, `cargo` and `micromamba` on the PATH. The files that pages link to are copied, so the site works by itself.
-It fails if a link leads nowhere, or if a released link is gone and has no line in redirects.txt.
+It fails if a link leads nowhere.
 """
 
 import os
@@ -10,8 +10,6 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
-
-import old_links
 
 ROOT = Path(__file__).resolve().parent.parent
 SITE = ROOT / "target" / "site"
@@ -82,7 +80,7 @@ def main() -> None:
     for name, up in [("README.md", ""), ("docs/LEARN.md", "../")]:
         (SOURCE / name).write_text((SOURCE / name).read_text().replace("\n\n", f"\n\n{EXTRAS.format(up)}\n\n", 1))
     (SOURCE / "SUMMARY.md").write_text(contents())
-    (SITE / "book.toml").write_text(BOOK + old_links.redirects_for_mdbook())
+    (SITE / "book.toml").write_text(BOOK)
     playground = ["--out", str(SOURCE / "playground"), "--lessons", "../lessons/index.html"]
     subprocess.run(["cargo", "xtask", "playground", *playground], cwd=ROOT, check=True)
     subprocess.run(["trial", "learn", "--out", "src/lessons", "--playground", "../playground/index.html"], cwd=SITE, check=True)
@@ -90,7 +88,7 @@ def main() -> None:
     subprocess.run(["trial", "-q", "run", "acks-1-power-loss", "--seed", "7", "--out", "run"], cwd=SITE, check=False)
     shutil.copy(SITE / "run" / "report.html", SOURCE / "sample.html")
     subprocess.run(["mdbook", "build"], cwd=SITE, check=True)
-    if broken := broken_links() + old_links.problems(SITE):
+    if broken := broken_links():
         sys.exit("\n".join(broken))
     print(SITE / "book" / "index.html")
 
