@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Lints Python, JavaScript, Go, shell files, workflows and the Java agent, and checks the types of those that are not tests. It skips the
-# files in `older-files`, which are older than these checks; do not add to that list. The examples of releases never change.
+# files in `older-files`, which are older than these checks; do not add to that list.
 set -euo pipefail
 
 cd "$(dirname "$(readlink -f "$0")")/../.."
@@ -26,7 +26,7 @@ cp .ci/lint/eslint.config.mjs "$home"
 # $1: a pattern for the extension.
 files() {
   find . \( -name target -o -name .git -o -name node_modules \) -prune -o -type f -print | cut -c 3- |
-    grep -E "\.($1)\$" | grep -vxFf .ci/lint/older-files | grep -v '^released/.*/examples/' || true
+    grep -E "\.($1)\$" | grep -vxFf .ci/lint/older-files || true
 }
 sources() { files "$1" | grep -vE '^\.ci/|(^|/)tests/' || true; }
 

@@ -9,14 +9,12 @@ import pytest
 from testbed import KAFKA_LIBS, run
 from trials import COPIES, EXAMPLES, MISTAKES, ROOT, long, rate, trial
 
-RELEASES = sorted(tests.parents[1].name for tests in ROOT.glob("released/*/examples/tests"))
-
 
 @functools.cache
-def classpath(folder, examples=EXAMPLES):
+def classpath(folder):
     """Compiles the examples into `folder` when a test first needs Java."""
     path = f"{KAFKA_LIBS}/*:{os.environ['JUNIT']}:{folder}/classes"
-    run(["javac", "-cp", path, "-d", folder / "classes", *examples.glob("*/*.java")], timeout=300)
+    run(["javac", "-cp", path, "-d", folder / "classes", *EXAMPLES.glob("*/*.java")], timeout=300)
     return path
 
 
@@ -98,21 +96,3 @@ def test_a_junit_test_crashes_a_leader(folder):
 
 def test_a_node_test_crashes_a_leader(folder):
     assert_crashes_a_leader(folder, "node", "--test", EXAMPLES / "tests" / "failover.test.mjs")
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("release", RELEASES)
-def test_the_examples_of_a_release_pass(tmp_path, release):
-    """The control routes, the fixture and the variables of a release still work."""
-    examples = ROOT / "released" / release / "examples"
-    classes = classpath(tmp_path, examples)
-    done = run_pytest(tmp_path, examples / "tests" / "test_failover.py")
-    assert done.returncode == 0, done.stdout[-1500:]
-    assert_crashes_a_leader(tmp_path, *junit(classes))
-    assert_crashes_a_leader(tmp_path, "node", "--test", examples / "tests" / "failover.test.mjs")
-
-    commands = [[sys.executable, file] for file in examples.glob("applications/*.py")]
-    commands += [["java", "-cp", classes, file.stem] for file in examples.glob("applications/*.java")]
-    for command in commands:
-        code, report, printed = trial(tmp_path, "serve", "--port", 0, *COPIES, "at-least-once", "--", *command)
-        assert code == 0, (command[-1], report["verdict"], printed[-1500:])

@@ -4,10 +4,9 @@ import os
 import shlex
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
-from trials import EXAMPLES, NEWEST, PROGRAMS, ROOT, long, rate, shop_path, trial
+from trials import EXAMPLES, NEWEST, PROGRAMS, long, rate, shop_path, trial
 
 SHOP = ["--feed", "orders", "--system", EXAMPLES / "shop" / "shop.toml"]
 TOTALS = ["--records", 30, "--", sys.executable, PROGRAMS / "totals.py"]
@@ -40,19 +39,6 @@ def test_hunt_finds_each_mistake_of_the_shop_and_its_line_repeats_the_run(folder
 def test_the_correct_shop_passes(folder, runs, flags):
     code, found, _ = trial(folder, "hunt", "--simulated", "--runs", runs, *flags, *SHOP, PATH=shop_path())
     assert code == 0 and found["verdicts"] == {"pass": runs + 1}, found["failures"]
-
-
-@pytest.mark.long
-def test_the_shop_of_a_release_passes(folder: Path) -> None:
-    """The test above covers a shop that has not changed since."""
-    def files(shop: Path) -> dict[str, bytes]:
-        return {file.name: file.read_bytes() for file in shop.glob("*.*")}
-
-    for shop in ROOT.glob("released/*/examples/shop"):
-        if files(shop) != files(EXAMPLES / "shop"):
-            system = ["--feed", "orders", "--system", shop / "shop.toml"]
-            code, found, _ = trial(folder, "hunt", "--simulated", "--runs", 2, *system, PATH=shop_path())
-            assert code == 0, (shop, found["failures"])
 
 
 @pytest.mark.parametrize(("scenario", "mode", "wanted", "phrase"), [

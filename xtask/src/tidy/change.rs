@@ -68,7 +68,7 @@ struct Change {
 
 impl Change {
     fn since(root: &Path, base: &str) -> Result<Change> {
-        let list = |arguments: &[&str]| git(root, &[arguments, &["-z", "--", "*.rs", ":!released"]].concat());
+        let list = |arguments: &[&str]| git(root, &[arguments, &["-z", "--", "*.rs"]].concat());
         let mut change = Change::default();
 
         for file in list(&["diff", "--name-only", "--no-renames", base])?.split_terminator('\0') {
