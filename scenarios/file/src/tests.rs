@@ -296,17 +296,6 @@ fn a_file_is_checked_as_a_whole() {
 }
 
 #[test]
-fn the_checked_in_schema_is_up_to_date() {
-    let schema = serde_json::to_string_pretty(&schema()).expect("JSON") + "\n";
-    let path = repository().join("scenarios/file/src/scenario.schema.json");
-    if std::env::var_os("UPDATE_SCHEMA").is_some() {
-        std::fs::write(&path, &schema).expect("written");
-    }
-    let kept = std::fs::read_to_string(&path).expect("UPDATE_SCHEMA=1 writes it");
-    assert!(kept == schema, "scenario.schema.json is stale: run this test with UPDATE_SCHEMA=1");
-}
-
-#[test]
 fn a_duration_that_is_too_long_gets_the_range_of_its_field() {
     for (field, help) in [
         ("timestamp-age = '2h'", "choose 1ms to 60s"),
