@@ -73,8 +73,8 @@ def apache_cost(folder: Path) -> None:
     # This warms the JVM up.
     simulate(folder, "run", "--seed", 1, "--no-files")
     # Each campaign also repeats its worst run.
-    one = cpu_seconds(lambda: simulate(folder, "explore", "--seeds", 1, "--jobs", 1))
-    warm = (cpu_seconds(lambda: simulate(folder, "explore", "--seeds", 1 + SEEDS, "--jobs", 1)) - one) / SEEDS
+    one = cpu_seconds(lambda: simulate(folder, "explore", "--runs", 1, "--jobs", 1))
+    warm = (cpu_seconds(lambda: simulate(folder, "explore", "--runs", 1 + SEEDS, "--jobs", 1)) - one) / SEEDS
     cold = cpu_seconds(lambda: simulate(folder, "run", "--seed", 1, "--cold-jvm", "--no-files"))
     ports = free_ports(6)
     files = list(formatted(folder, ports))
