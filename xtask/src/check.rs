@@ -43,7 +43,8 @@ pub(crate) fn check(root: &Path, args: &CheckArgs) -> Result<()> {
     stage("tidy", || tidy::tidy(root))?;
     stage("dependencies", || dependencies(root))?;
     stage("clippy", || {
-        succeed(cargo(root, &["clippy", "--quiet", "--workspace", "--all-targets", "--", "-D", "warnings"]))
+        let targets = ["--workspace", "--all-targets", "--features=broker-fuzz/targets"];
+        succeed(cargo(root, &[&["clippy", "--quiet"][..], &targets, &["--", "-D", "warnings"]].concat()))
     })?;
     stage("loader", || loader(root))?;
     if !args.skip_single_crates {

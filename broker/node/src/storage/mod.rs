@@ -37,10 +37,10 @@ mod voter_disks_file;
 mod voter_records;
 mod whole_file;
 
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, feature = "fuzz"))]
 #[doc(hidden)]
 pub mod fuzz;
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, feature = "fuzz"))]
 #[cfg_attr(not(test), allow(dead_code))]
 #[path = "tests/mem_disk.rs"]
 pub(crate) mod mem_disk;

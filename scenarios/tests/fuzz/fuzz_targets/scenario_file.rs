@@ -2,4 +2,4 @@
 
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| drop(scenarios::file::parse_bytes("fuzz.toml", bytes)));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| drop(scenarios_file::parse_bytes("fuzz.toml", bytes)));

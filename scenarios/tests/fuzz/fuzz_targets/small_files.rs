@@ -2,4 +2,4 @@
 
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| broker_server::storage::fuzz::fuzz_small_files(bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| broker_node::storage::fuzz::fuzz_small_files(bytes));
