@@ -194,8 +194,9 @@ impl Findings {
     ) {
         let millis = |until: SimTime| until.0.saturating_sub(began.0) / 1_000_000;
         let result = self.get(check);
-        result.longest_recovery =
-            result.longest_recovery.max(Some(RecoveryTime::new(millis(ended), deadline.map(millis))));
+        result.longest_recovery = result
+            .longest_recovery
+            .max(Some(RecoveryTime { took_ms: millis(ended), deadline_ms: deadline.map(millis) }));
     }
 
     pub(crate) fn violated(&self) -> impl Iterator<Item = &str> {

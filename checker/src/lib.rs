@@ -106,6 +106,7 @@ mod invariants;
 mod log_history;
 mod measures;
 mod registry;
+mod stored;
 mod verdict;
 mod white_box;
 
@@ -117,13 +118,11 @@ pub use evidence::answer::{
     Answer, DescribedGroup, DescribedMember, DescribedPartition, DescribedProducer, Found, LogAnswer, LogQuery,
 };
 pub use evidence::calls::{Call, CoordinatorAnswer, FetchedPartition, Received, Sent, VoterCall};
-#[doc(hidden)]
 pub use evidence::cite;
 pub use evidence::conditions::Conditions;
-pub use evidence::context::OutsideMember;
 pub use evidence::context::{
     Allowed, Cleanup, Compaction, Context, CoordinatorTimers, Excuse, ExcuseKind, Loss, LossKind, OffsetReset,
-    PartitionRules, Patience, ProgressLimits, SourceNames, TransactionVersion,
+    OutsideMember, PartitionRules, Patience, ProgressLimits, TransactionVersion,
 };
 pub use evidence::end_state::{
     Awaited, BatchEnd, BrokerEnd, Canary, ClientFailure, ClientRole, ControllerEnd, Convergence, EndState, GroupEnd,
@@ -144,11 +143,10 @@ pub use evidence::rule::Rule;
 pub use evidence::shares::{ShareCall, ShareDuty, SharedPart};
 pub use evidence::summary::Lineage;
 pub use examples::{Example, example};
-pub use formats::jsonl::{read_history, read_recording, write_history, write_recording, write_recording_to};
+pub use formats::jsonl::{read_recording, write_recording, write_recording_to};
 pub use formats::recorded::{CheckedHistory, Model, Options, check_recorded_history};
 pub use guarantees::convergence::converged;
 pub use history_checks::{NOT_ON_THE_WIRE, check_history, check_history_and_count, check_plain_log};
-#[doc(hidden)]
 pub use index::Index;
 pub use measures::gaps::{Gap, GroupGaps, PartitionGaps, group_gaps};
 pub use measures::harms::{Harm, Harmed, Why};
@@ -162,6 +160,6 @@ pub use invariants::tiers::copies::StoredCopy;
 pub use registry::{CHECKS, CheckInfo, Evidence, Insight, RECOVERY_CHECKS};
 pub use verdict::{
     AllowedFinding, COMPLETE_RUN, CheckOutcome, CheckResult, FINAL_CHECKS, NO_EVIDENCE, Progress, Subject, Verdict,
-    Violation, WORK_LIMIT, verdict,
+    Violation, WORK_LIMIT,
 };
 pub use white_box::WhiteBox;

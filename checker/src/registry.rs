@@ -15,7 +15,6 @@ pub enum Evidence {
 
 /// What a run can show of its brokers. That depends on their software.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Insight {
     /// What they have answered to clients.
     History,
@@ -93,7 +92,6 @@ const PROMISES: &[&CheckInfo] = &[
 ];
 
 /// The checks whose deadlines for a recovery hold while its fault lasts.
-#[doc(hidden)]
 pub const RECOVERY_CHECKS: [&str; 8] = [
     CONTROLLER_ELECTION.id,
     CONTROLLER_HANDOVER.id,

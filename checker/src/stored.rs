@@ -1,17 +1,23 @@
-//! The adapter for histories without a ledger: those of older builds, and of clusters whose brokers were not observed. They know
-//! only what *may* have been lost. This turns that into entries of a ledger, so that no check has a second set of rules.
+//! Reads histories without a ledger: those of earlier releases, and of clusters whose brokers were not observed.
+//!
+//! Such a history records only what *may* have been lost. This module converts that into ledger entries, so that no
+//! check needs a second set of rules.
 
-use super::Index;
 use crate::evidence::context::{Context, Excuse, ExcuseKind, TransactionVersion};
-use crate::evidence::history::{OpKind, SimTime};
+use crate::evidence::history::SimTime;
 use crate::evidence::ledger::{LedgerEntry, Lost, NEVER, Reason};
-use crate::evidence::summary::{Link, Scope};
 use broker_types::{CoordinatorKind, NodeId, Offset, TopicIdPartition};
 
 /// Stands for every node in an entry.
-pub(super) const ANY_NODE: NodeId = NodeId(i32::MIN);
+pub(crate) const ANY_NODE: NodeId = NodeId(i32::MIN);
 
-pub(super) fn ledger(index: &Index<'_>, ctx: &Context) -> Vec<LedgerEntry> {
+/// The ledger of a history whose operations use these partitions, groups and transactional ids.
+pub(crate) fn ledger(
+    ctx: &Context,
+    partitions: &[TopicIdPartition],
+    groups: &[&str],
+    ids: &[&str],
+) -> Vec<LedgerEntry> {
     let mut ledger = Vec::new();
     match &ctx.excuses {
         Some(all) => {
@@ -21,7 +27,7 @@ pub(super) fn ledger(index: &Index<'_>, ctx: &Context) -> Vec<LedgerEntry> {
             ledger.sort_by_key(|entry| entry.reason);
         }
         None => {
-            for partition in index.partitions.keys().chain([&TopicIdPartition::METADATA]) {
+            for partition in partitions.iter().chain([&TopicIdPartition::METADATA]) {
                 possible(ctx, *partition, &mut ledger);
             }
         }
@@ -32,17 +38,17 @@ pub(super) fn ledger(index: &Index<'_>, ctx: &Context) -> Vec<LedgerEntry> {
     let late = (ctx.transaction_version < TransactionVersion(2)).then_some(Reason::LateEndTxn);
     let mut add =
         |reason: Option<Reason>, lost| ledger.extend(reason.map(|reason| during(SimTime(0), NEVER, reason, lost)));
-    for group in index.groups.keys() {
+    for group in groups {
         add(of_any, Lost::GroupState { group: (*group).to_owned() });
     }
-    for id in index.ids.values().copied().chain([""]) {
+    for id in ids.iter().copied().chain([""]) {
         add(of_transactions, Lost::TransactionState { id: id.to_owned() });
         add(late, Lost::TransactionEnd { id: id.to_owned() });
     }
     ledger
 }
 
-fn has_old_transactions(ctx: &Context) -> bool {
+pub(crate) fn has_old_transactions(ctx: &Context) -> bool {
     ctx.old_coordinators.contains(&CoordinatorKind::Transaction)
 }
 
@@ -87,26 +93,4 @@ fn possible(ctx: &Context, partition: TopicIdPartition, ledger: &mut Vec<LedgerE
     ] {
         ledger.extend(until.map(|until| during(SimTime(0), until, reason, lost)));
     }
-}
-
-/// What each transactional id writes, as its clients have recorded it. Ledgers of older builds have no links of their own.
-pub(super) fn links(index: &Index<'_>, ctx: &Context) -> Vec<Link> {
-    let mut pairs = Vec::new();
-    let is_known = ctx.ledger.is_some() || has_old_transactions(ctx);
-    for part in index.transactions.all.iter().filter(|_| is_known).flat_map(|transaction| &transaction.parts) {
-        let op = index.op(*part);
-        let to = match &op.kind {
-            OpKind::Send(send) => Scope::Partition(send.partition),
-            OpKind::CommitOffsets(commit) => Scope::Group(commit.group.clone()),
-            _ => continue,
-        };
-        let pair = (index.transactional_id(op.session), to);
-        if !pairs.contains(&pair) {
-            pairs.push(pair);
-        }
-    }
-    pairs
-        .into_iter()
-        .map(|(id, to)| Link { from: Scope::TransactionalId(id.to_owned()), to, since: SimTime(0) })
-        .collect()
 }

@@ -35,10 +35,8 @@ pub const NO_EVIDENCE: &str = "no-evidence";
 pub const WORK_LIMIT: &str = "work-limit";
 
 /// The requirement that a run reaches the end of its final checks.
-#[doc(hidden)]
 pub const FINAL_CHECKS: &str = "final-checks";
 /// The requirement that nothing keeps the run of an application from showing what it is for.
-#[doc(hidden)]
 pub const COMPLETE_RUN: &str = "complete-run";
 
 /// Only this many violations of a check are examined for [`Context::keeps_each_place`].
@@ -190,14 +188,6 @@ impl Progress {
         }
         requirements
     }
-}
-
-/// Judges a whole run, with the reasons if it did not pass. A violation takes precedence over everything else.
-#[must_use]
-pub fn verdict(results: &[CheckResult], progress: &Progress) -> (Verdict, Vec<String>) {
-    let mut requirements = progress.requirements();
-    requirements.add_checks(results);
-    (requirements.verdict(), requirements.reasons())
 }
 
 #[cfg(test)]

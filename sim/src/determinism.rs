@@ -36,7 +36,7 @@ impl fmt::Display for Divergence {
 /// Finds the first checkpoint that differs between two lists. Returns the number of events of the previous checkpoint
 /// and of this one. Returns `None` if one list is a prefix of the other.
 #[must_use]
-pub fn first_differing_checkpoint(left: &[Checkpoint], right: &[Checkpoint]) -> Option<(u64, u64)> {
+pub(crate) fn first_differing_checkpoint(left: &[Checkpoint], right: &[Checkpoint]) -> Option<(u64, u64)> {
     let index = left.iter().zip(right).position(|(l, r)| l != r)?;
     Some((index as u64 * CHECKPOINT_EVERY, left[index].events))
 }

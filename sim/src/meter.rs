@@ -20,7 +20,7 @@ impl PartialEq for Meter {
 impl Eq for Meter {}
 
 /// The label for time without a label: executor, network, disks, clocks.
-pub const WORLD: &str = "world";
+pub(crate) const WORLD: &str = "world";
 
 #[derive(Debug)]
 struct Spent {

@@ -23,7 +23,6 @@ const LATENCY: DurationRange = DurationRange::millis(5, 40);
 
 /// What goes wrong with the requests of one host.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum StoreFault {
     /// Each takes this much longer.
     Slow(DurationRange),

@@ -121,7 +121,6 @@ pub fn find(graph: &DependencyGraph, work: u64) -> Found {
 }
 
 /// Like [`find`], with a limit for each single search.
-#[doc(hidden)]
 pub fn find_with(graph: &DependencyGraph, mut work: u64, work_for_one: u64) -> Found {
     let all = Kinds::WW | Kinds::WR | Kinds::RW | Kinds::PROCESS | Kinds::REALTIME;
     let mut found = Found::default();
@@ -328,7 +327,6 @@ impl Search {
 }
 
 /// Returns the kind of a cycle with these edges, or `None` if it has no data dependency.
-#[doc(hidden)]
 pub fn cycle_type(kinds: &[Kinds]) -> Option<CycleType> {
     let has = |kind: Kinds| kinds.contains(&kind);
     let read_writes = kinds.iter().filter(|kind| **kind == Kinds::RW).count();

@@ -301,7 +301,7 @@ pub fn realtime(intervals: &[Interval], edges: &mut Vec<Edge>) {
 
 /// Returns the order within each process. `processes` has the process and the node of each completed transaction, in order of
 /// time.
-pub fn process_order(processes: impl Iterator<Item = (u64, u32)>) -> Vec<Edge> {
+pub(crate) fn process_order(processes: impl Iterator<Item = (u64, u32)>) -> Vec<Edge> {
     let mut last = std::collections::BTreeMap::new();
     let mut edges = Vec::new();
     for (process, to) in processes {

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 /// What the evidence of a violation names.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Facts {
     pub nodes: BTreeSet<String>,
     /// In the order in which they were cited.
@@ -38,7 +37,6 @@ pub struct Facts {
 /// A subject that is not a log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum SubjectKind {
     Group,
     Transaction,
@@ -60,7 +58,6 @@ impl SubjectKind {
 /// One of several ways to fail a check. Only those that distinguish a known bug have a name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Symptom {
     /// A voter still leads after a later epoch has had a leader.
     StaleQuorumLeader,

@@ -106,7 +106,7 @@ pub struct Level(u8);
 
 impl Level {
     /// Every transaction takes effect at one moment between its invocation and its return.
-    pub const STRICT_SERIALIZABLE: Level = Level(LEVELS.len() as u8 - 1);
+    pub(crate) const STRICT_SERIALIZABLE: Level = Level(LEVELS.len() as u8 - 1);
 
     /// All levels. Weaker levels come before stronger ones.
     pub fn all() -> impl Iterator<Item = Level> {
@@ -141,14 +141,14 @@ impl Level {
 
     /// Returns true if this level, or a level that it includes, forbids `anomaly`.
     #[must_use]
-    pub fn forbids(self, anomaly: &str) -> bool {
+    pub(crate) fn forbids(self, anomaly: &str) -> bool {
         let cases = cases(anomaly);
         self.with_weaker().iter().any(|level| level.row().forbids.iter().any(|name| cases.contains(name)))
     }
 
     /// Returns the levels that these anomalies violate, without those that include another violated level.
     #[must_use]
-    pub fn weakest_violated<'a>(anomalies: impl IntoIterator<Item = &'a str>) -> Vec<Level> {
+    pub(crate) fn weakest_violated<'a>(anomalies: impl IntoIterator<Item = &'a str>) -> Vec<Level> {
         let cases: BTreeSet<&str> = anomalies.into_iter().flat_map(cases).collect();
         let violated: BTreeSet<Level> = Level::all()
             .filter(|level| {

@@ -89,16 +89,9 @@ impl Conventions {
 /// steps that a search may take before its result is unknown.
 ///
 /// # Errors
-/// The line of the first operation that the model does not have.
-pub fn judge(operations: &Operations<'_>, model: Model, level: Level, budget: u64) -> Result<Vec<CheckResult>, String> {
-    judge_with(operations, model, level, budget, &Conventions::default())
-}
-
-/// [`judge`] with the conventions of the test.
-///
-/// # Errors
-/// Also fails if the verdict depends on a convention that is neither given nor evident.
-pub fn judge_with(
+/// Reports the line of the first operation that the model does not have. Also fails if the verdict depends on a
+/// convention that is neither given nor evident.
+pub fn check_history(
     operations: &Operations<'_>,
     model: Model,
     level: Level,

@@ -19,7 +19,6 @@ pub mod exit {
 /// What a requirement is about.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum RequirementKind {
     /// The runs and shards reach their ends. A crash or a hang violates this requirement.
     Runs,
@@ -43,7 +42,6 @@ pub enum RequirementKind {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "status", rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Status {
     Held {
         cases: u64,
@@ -61,7 +59,6 @@ pub enum Status {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Requirement {
     pub kind: RequirementKind,
     pub name: String,

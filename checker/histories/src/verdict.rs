@@ -73,18 +73,10 @@ pub struct CheckResult {
 
 /// How long a recovery took, and how long it was allowed to take. Both count from the start of the outage.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RecoveryTime {
     pub took_ms: u64,
     /// `None` if a node that the recovery needs had a fault until the recovery ended.
     pub deadline_ms: Option<u64>,
-}
-
-impl RecoveryTime {
-    #[must_use]
-    pub fn new(took_ms: u64, deadline_ms: Option<u64>) -> Self {
-        RecoveryTime { took_ms, deadline_ms }
-    }
 }
 
 /// A finding that is legal, with its evidence.

@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 
 /// One response, or its part about one partition, group or transactional id. States have Kafka's names.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Answer {
     /// ListOffsets or OffsetForLeaderEpoch.
     Log(LogAnswer),
@@ -54,7 +53,6 @@ pub struct LogAnswer {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum LogQuery {
     Earliest,
     /// The first offset on the disk (KIP-405).

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 /// A request that sets or restarts a timeout, or can have an effect although its response is lost.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Sent {
     /// LeaveGroup.
     Leave { group: GroupId, member: MemberId },
@@ -43,7 +42,6 @@ pub struct Call {
 
 /// How a request ended.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Received {
     /// Any response.
     Reply(super::reply::Reply),
@@ -71,7 +69,6 @@ pub enum Received {
 
 /// A response, as its client received it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum CoordinatorAnswer {
     /// OffsetCommit succeeded for at least one partition.
     Committed { group: GroupId },

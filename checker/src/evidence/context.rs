@@ -418,7 +418,6 @@ pub struct Context {
 
 /// A member of a group, as its requests show it.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct OutsideMember {
     /// Its service or instance, if the application has several.
     pub host: Option<String>,

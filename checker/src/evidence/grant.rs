@@ -10,7 +10,6 @@ use std::ops::Range;
 pub(crate) type LogEnd = (LeaderEpoch, Offset);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Grant {
     /// A replica's Fetch confirms the records below `end`. If it must sync them first, `synced` is how far its disk has them.
     Position { partition: TopicIdPartition, to: NodeId, leader_epoch: LeaderEpoch, end: Offset, synced: Option<Offset> },

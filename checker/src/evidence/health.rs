@@ -6,7 +6,6 @@ use std::time::Duration;
 
 /// The state of a node's process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Process {
     Running,
     /// A broker runs, but the controller has not unfenced this process yet.

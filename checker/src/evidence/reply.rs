@@ -53,7 +53,6 @@ pub struct NumberedBatch {
 
 /// The subject of one result.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum About {
     /// The broker had to lead it.
     Partition(TopicIdPartition),
@@ -66,7 +65,6 @@ pub enum About {
 
 /// What a broker has to do before it answers.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Work {
     /// Nothing but reading its own state.
     Local,

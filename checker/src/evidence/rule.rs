@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// One rule of a check. If [`Context::rules_off`](crate::Context::rules_off) has it, the rest of that check still applies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Rule {
     WatermarkNeedsMinIsr,
     DeposedLeaderStops,

@@ -11,15 +11,7 @@ struct ContextLine {
     context: Context,
 }
 
-/// Reads a history without its context. Empty lines are skipped.
-///
-/// # Errors
-/// See [`read_recording`].
-pub fn read_history(text: &str) -> Result<History, String> {
-    read_recording(text).map(|(_, history)| history)
-}
-
-/// Reads a history and, if the first line has it, the context in which to judge the history.
+/// Reads a history and, if the first line has it, the context in which to judge the history. Skips empty lines.
 ///
 /// # Errors
 /// Reports the first line that is not an operation, returned before it was invoked, is out of order, or repeats an id or a value.
@@ -102,14 +94,6 @@ fn check_offsets(op: &Op) -> Result<(), String> {
             offsets.try_for_each(|offset| negative("offset", offset.0))
         }
     }
-}
-
-/// Writes a history, one operation per line.
-#[must_use]
-pub fn write_history(history: &History) -> String {
-    let mut text = Vec::new();
-    history.ops.iter().for_each(|op| write_line(op, &mut text));
-    String::from_utf8(text).expect("JSON is UTF-8")
 }
 
 /// Writes a history, and before it the context in which to judge it.

@@ -121,7 +121,6 @@ impl CheckedHistory {
     }
 
     /// Derives the verdict from the checks, and from the other requirements of the run that recorded the history.
-    #[doc(hidden)]
     pub fn conclude(&mut self, mut requirements: Requirements) {
         requirements.add_checks(&self.checks);
         if self.operations == 0 {
@@ -172,7 +171,7 @@ pub fn check_recorded_history(text: &str, options: &Options) -> Result<CheckedHi
             )),
         },
         Some(Model::General(general)) => {
-            let checks = checker_histories::judge_with(
+            let checks = checker_histories::check_history(
                 &operations,
                 general,
                 options.level,

@@ -2,13 +2,13 @@
 //! EndTxn. What else a loss of committed records can cause is not explained here; see `log_history/reach.rs`.
 
 use super::groups::Effect;
-use super::older::ANY_NODE;
 use super::transactions::{Fate, Transaction};
 use super::{Index, Seen};
 use crate::evidence::context::Context;
 use crate::evidence::history::{Acks, OpKind, Outcome, SessionId, SimTime, ValueId};
 use crate::evidence::ledger::{LedgerEntry, Lost, NEVER, Reason};
 use crate::evidence::summary::{LostBatch, PartitionSummary, Scope};
+use crate::stored::ANY_NODE;
 use broker_types::{LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition};
 use std::ops::Range;
 

@@ -4,6 +4,7 @@ use crate::evidence::context::Context;
 use crate::evidence::history::{History, Op, OpKind, Outcome, Poll, Send, SessionId, SimTime, TailRead, ValueId};
 use crate::evidence::ledger::LedgerEntry;
 use crate::log_history::reach::Reach;
+use crate::stored;
 use broker_types::lean::LeanMap;
 use broker_types::{Offset, TopicIdPartition};
 use groups::GroupView;
@@ -14,7 +15,7 @@ use transactions::{Fate, Transactions};
 mod allowances;
 mod describe;
 pub(crate) mod groups;
-mod older;
+mod links;
 mod sent;
 mod ties;
 pub(crate) mod transactions;
@@ -191,10 +192,13 @@ impl<'a> Index<'a> {
             }
         }
         if ctx.ledger.is_none() {
-            index.ledger = older::ledger(&index, ctx).into();
+            let partitions: Vec<_> = index.partitions.keys().copied().collect();
+            let groups: Vec<_> = index.groups.keys().copied().collect();
+            let ids: Vec<_> = index.ids.values().copied().collect();
+            index.ledger = stored::ledger(ctx, &partitions, &groups, &ids).into();
         }
         if index.ledger.iter().any(|entry| entry.reason.loses_committed()) {
-            let mut links = older::links(&index, ctx);
+            let mut links = links::of_clients(&index, ctx);
             links.extend(ctx.lineage.iter().flat_map(|lineage| &lineage.links).cloned());
             index.reach = Reach::new(&index.ledger, &links);
         }

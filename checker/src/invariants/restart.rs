@@ -11,7 +11,6 @@ use std::ops::Range;
 
 /// The files of a running replica.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct StoredReplica {
     /// Its line in `recovery-point-offset-checkpoint`.
     pub recovery_point: Offset,

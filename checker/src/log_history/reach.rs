@@ -8,7 +8,7 @@ use crate::evidence::context::Context;
 use crate::evidence::history::SimTime;
 use crate::evidence::ledger::{LedgerEntry, Lost, NEVER, Reason};
 use crate::evidence::summary::{Link, Scope};
-use broker_types::{Offset, TopicIdPartition};
+use broker_types::TopicIdPartition;
 
 /// Each scope that a loss reaches, with the time and the reason of the first such loss.
 #[derive(Clone, Debug, Default)]
@@ -62,9 +62,9 @@ impl Reach {
 }
 
 impl Context {
-    /// Why a group may not get through `partition`: a loss has reached one of the two. The position does not matter.
+    /// Why a group may not get through `partition`: a loss has reached one of the two.
     #[must_use]
-    pub fn blocked_group(&self, name: &str, partition: TopicIdPartition, _position: Option<Offset>) -> Option<Reason> {
+    pub fn blocked_group(&self, name: &str, partition: TopicIdPartition) -> Option<Reason> {
         Reach::of_run(self).of(&[Scope::Group(name), Scope::Partition(partition)], NEVER)
     }
 }
@@ -73,7 +73,7 @@ impl Context {
 mod tests {
     use super::*;
     use Scope::{Group, Partition, TransactionalId};
-    use broker_types::{NodeId, TopicIdPartition, Uuid};
+    use broker_types::{NodeId, Offset, TopicIdPartition, Uuid};
 
     fn partition(index: i32) -> TopicIdPartition {
         TopicIdPartition { topic: Uuid(7), partition: index }

@@ -5,7 +5,6 @@ use broker_types::lean::LeanMap;
 use broker_types::{Offset, TopicIdPartition};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Harm {
     /// It was acknowledged, and is gone without a deletion.
     Lost,
@@ -21,7 +20,6 @@ pub enum Harm {
 
 /// The observed cause of a [`Harm`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Why {
     Rule(Reason),
     Compacted,

@@ -10,7 +10,6 @@ use broker_types::lean::{LeanMap, LeanSet};
 
 /// One time in which a member consumed a partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Tenure {
     pub session: SessionId,
     pub from: SimTime,

@@ -140,13 +140,11 @@ impl WhiteBox {
     }
 
     /// The committed offsets of groups that have changed since the last call. Those in a transaction count from its commit on.
-    #[doc(hidden)]
     pub fn take_moved_offsets(&mut self) -> Moved {
         std::mem::take(&mut self.coordinators.logs.moved)
     }
 
     /// Appends and commits what a coordinator wrote, for stories without the replicas of its partition.
-    #[doc(hidden)]
     pub fn commit_at_once(&mut self, at: SimTime, node: NodeId, wrote: broker_types::observation::CoordinatorWrote) {
         let (home, epoch, end) = ((wrote.kind, wrote.partition), wrote.leader_epoch, wrote.last + 1);
         self.observe_coordinators(at, node, 0, &wrote.into(), Change::default());

@@ -358,7 +358,6 @@ impl WhiteBox {
     }
 
     /// A directory has left `log.dirs`. Each log that the broker lacks could be there, so it may report any of them as missing.
-    #[doc(hidden)]
     pub fn directory_dropped(&mut self, node: NodeId) {
         self.with_dropped_directory.insert(node);
     }

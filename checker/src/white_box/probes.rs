@@ -10,20 +10,17 @@ use broker_types::observation::{CoordinatorLoaded, OffsetCommitted};
 
 impl WhiteBox {
     /// Turns off the comparisons that would only compare one derived fact with another.
-    #[doc(hidden)]
     pub fn facts_are_derived(&mut self) {
         self.claims.are_derived = true;
         self.coordinators.logs.are_derived = true;
     }
 
     /// Counts a case of `check` as not checked, because the evidence for it is missing.
-    #[doc(hidden)]
     pub fn case_skipped(&mut self, check: &str) {
         self.findings.lacks_evidence(CheckInfo::find(check).expect("the check is registered"));
     }
 
     /// A loaded state was compared with its log. A difference has what was loaded, and what the log contains.
-    #[doc(hidden)]
     pub fn load_compared(
         &mut self,
         at: SimTime,
@@ -40,7 +37,6 @@ impl WhiteBox {
 
     /// `node` has accepted a commit while the group in its memory had this many `members`. `current` is the epoch of
     /// the sender in that group, or `None` if the sender was not a member.
-    #[doc(hidden)]
     pub fn commit_accepted(
         &mut self,
         at: SimTime,

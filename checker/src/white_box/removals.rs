@@ -87,7 +87,6 @@ impl WhiteBox {
 
     /// Like [`Self::rewritten`], but only checks. With `producer_epoch`, which returns the epoch of the old batch at an
     /// offset, Apache Kafka's rule decides which batch of a producer must stay.
-    #[doc(hidden)]
     pub fn check_rewrite(
         &mut self,
         at: SimTime,
@@ -121,7 +120,6 @@ impl WhiteBox {
     }
 
     /// `node` may have served a cleaned segment from `since` on, although its files show that only now. Call this before the fact.
-    #[doc(hidden)]
     pub fn cleaned_since(&mut self, since: SimTime, node: NodeId, fact: &Cleaned) {
         if let Some(replica) = self.partitions.get(fact.partition).lineage.find_mut(node) {
             replica.compacted(since, fact.until);
@@ -130,7 +128,6 @@ impl WhiteBox {
 
     /// The cleaner of `node` is writing the segment that begins at `from`. After a crash, recovery can install that
     /// segment while the high watermark is still at an old checkpoint.
-    #[doc(hidden)]
     pub fn cleaner_wrote(&mut self, node: NodeId, partition: TopicIdPartition, from: Offset) {
         let set = self.partitions.get(partition);
         let high_watermark = set.high_watermark_of(node);
@@ -140,7 +137,6 @@ impl WhiteBox {
     }
 
     /// The newest metadata snapshot on the disk of `node` ends at `end`.
-    #[doc(hidden)]
     pub fn snapshot_stored(&mut self, node: NodeId, end: Offset) {
         if let Some(replica) = self.partitions.get(TopicIdPartition::METADATA).lineage.find_mut(node) {
             replica.snapshot = end;

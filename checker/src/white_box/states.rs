@@ -72,7 +72,6 @@ impl WhiteBox {
 
     /// A controller becomes active in `epoch`. `committed` is the latest epoch in which it has committed a record as
     /// the leader. Before that commit, the controller cannot know which of the earlier records are committed.
-    #[doc(hidden)]
     pub fn controller_activated(
         &mut self,
         at: SimTime,

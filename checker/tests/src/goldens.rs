@@ -232,6 +232,11 @@ fn a_retry_after_the_producer_expired_may_be_a_duplicate() {
 
 #[test]
 fn a_violation_wins_and_an_idle_run_never_passes() {
+    let verdict = |results: &[CheckResult], progress: &Progress| {
+        let mut requirements = progress.requirements();
+        requirements.add_checks(results);
+        (requirements.verdict(), requirements.reasons())
+    };
     let results = check_history(&leader_loses_power(Acks::All), &Story::ctx(&[]));
     let busy = Progress { acked: 4, read: 2, produces: true, consumes: true, ..Progress::default() };
     let (found, reasons) = verdict(&results, &Progress { stuck: Some("no event left".to_owned()), ..busy.clone() });

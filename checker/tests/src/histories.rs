@@ -6,7 +6,7 @@ mod linearizability;
 mod list_append;
 mod operations;
 
-use checker_histories::{CheckResult, Level, Model, Verdict, judge, readers, verdict};
+use checker_histories::{CheckResult, Conventions, Level, Model, Verdict, check_history, readers, verdict};
 
 struct Judged {
     verdict: Verdict,
@@ -19,7 +19,8 @@ fn check_recorded_history(text: &str, model: Option<Model>, level: Level) -> Res
     let form = readers::Form::of(text)?.expect("a history");
     let operations = readers::read_operations(text, form)?;
     let model = model.or_else(|| operations.iter().find_map(|operation| Model::of(&operation, &operations)));
-    let checks = judge(&operations, model.expect("operations of some model"), level, 100_000_000)?;
+    let model = model.expect("operations of some model");
+    let checks = check_history(&operations, model, level, 100_000_000, &Conventions::default())?;
     let (verdict, reasons) = verdict(&checks);
     Ok(Judged { verdict, reasons, checks })
 }

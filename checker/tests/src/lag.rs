@@ -1,5 +1,6 @@
 //! How far consumers are behind in real time.
 
+use crate::recording::write_history;
 use crate::reference::{partition, sent};
 use broker_types::{NodeId, Offset};
 use checker::{Acks, History, Isolation, Op, OpId, OpKind, Outcome, Poll, SessionId, SimTime, realtime_lag};
@@ -43,7 +44,7 @@ fn the_lag_is_the_longest_time_between_a_record_and_the_poll_for_it() {
     let ops = vec![acked(0, 10), acked(2, 20), acked(1, 90), polls(5, 0, 40), polls(6, 1, 60), polls(5, 2, 55)];
     let history = History { ops };
     let lag = realtime_lag(&history).expect("three polls were behind");
-    let judged = checker::check_recorded_history(&checker::write_history(&history), &checker::Options::default());
+    let judged = checker::check_recorded_history(&write_history(&history), &checker::Options::default());
     assert_eq!(judged.expect("it was just written").lag, Some(lag));
     assert_eq!((lag.session, lag.offset, lag.known, lag.polled), (SessionId(6), Offset(1), SimTime(20), SimTime(60)));
     assert_eq!(lag.ns(), 40);

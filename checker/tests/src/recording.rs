@@ -6,6 +6,15 @@ use proptest::prelude::*;
 
 const OK: &str = r#"{"id":1,"session":1,"invoked":5,"returned":9,"outcome":"ok","kind":{"tail-read":{"partition":{"topic":7,"partition":0},"end":3,"broker":1,"leader_epoch":null}}}"#;
 
+fn read_history(text: &str) -> Result<History, String> {
+    read_recording(text).map(|(_, history)| history)
+}
+
+/// The operations without a line for their context, as another tool would write them.
+pub(crate) fn write_history(history: &History) -> String {
+    history.ops.iter().map(|op| serde_json::to_string(op).expect("plain data becomes JSON") + "\n").collect()
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
     #[test]

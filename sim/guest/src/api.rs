@@ -104,7 +104,6 @@ pub trait Inspector: Send {
 
 /// Something that is done to a guest from outside.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Visit {
     /// Sends a signal to the processes that have a handler for it, or to all if none has.
     Signal(u8),
@@ -125,7 +124,6 @@ pub struct Delays {
 
 /// Something that happened while the guest went on.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Notice {
     /// The guest read this file or listed this folder of the real machine, so the run depends on it.
     Read(PathBuf),
@@ -164,7 +162,6 @@ impl fmt::Display for Notice {
 
 /// What a guest can have too much of.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Limit {
     /// Threads of all its processes.
     Threads,
@@ -212,7 +209,6 @@ impl fmt::Display for Limit {
 
 /// How a guest ended. It ends with its first process, and all others are killed then.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum End {
     /// The exit code.
     Exited(u8),
@@ -226,7 +222,6 @@ pub enum End {
 
 /// Why a guest could not be simulated. Such a run shows nothing about the program's handling of data.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Failure {
     /// This machine cannot run guests.
     #[error("this machine cannot simulate programs: {0}")]

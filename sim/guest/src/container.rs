@@ -7,7 +7,6 @@ use std::time::Duration;
 /// How a container starts. Its image is the host's [`RealFiles`](crate::RealFiles), also for `/etc/passwd` and
 /// `/etc/group`.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Container {
     /// The user of the first process. Root has the capabilities that Docker gives it.
     pub user: u32,

@@ -52,8 +52,7 @@ use sim_loader::protocol;
 
 pub use api::{Delays, End, Failure, Host, Inspector, Limit, Notice, Program, Visit};
 pub use container::{Container, HealthCheck};
-pub use disk::{DiskContent, GuestDisk, join_disks, join_guests, written_files};
-
+pub use disk::{DiskContent, GuestDisk, join_guests, written_files};
 pub use machine::{cpu_features, environment};
 pub use process::image_key;
 pub use protocol::NOTES;

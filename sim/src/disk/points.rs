@@ -4,7 +4,6 @@ use std::path::Path;
 
 /// See [`World::on_disk_point`](crate::World::on_disk_point).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum DiskPoint {
     /// A file or a folder has got this path.
     Rename,

@@ -5,5 +5,4 @@ pub mod objects;
 mod picture;
 pub mod register;
 pub mod search;
-#[doc(hidden)]
 pub mod shrink;

@@ -75,7 +75,7 @@ impl Budget {
 }
 
 /// With more operations than this, a search does not record its longest partial order, because copying it costs time.
-pub const MOST_RECORDED: usize = 4096;
+pub(crate) const MOST_RECORDED: usize = 4096;
 
 /// The result of a search.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -79,7 +79,7 @@ impl<'a> Operation<'a> {
     /// The last time at which the operation may have taken effect, as an index like `returned`. `u64::MAX` if the outcome is
     /// unknown.
     #[must_use]
-    pub fn effect_ends(&self) -> u64 {
+    pub(crate) fn effect_ends(&self) -> u64 {
         match (self.outcome, self.returned) {
             (Outcome::Ok | Outcome::Fail, Some(returned)) => u64::from(returned),
             _ => u64::MAX,

@@ -21,7 +21,6 @@ pub struct ClientFailure {
 
 /// What a coordinator knows a client as.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum ClientRole {
     /// A member of this group.
     Member(GroupId),

@@ -30,7 +30,6 @@ pub struct LedgerEntry {
 /// What was lost.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Lost {
     /// Offsets that the former leader had, and the new `leader` did not.
     Records { partition: TopicIdPartition, offsets: Range<Offset>, leader: NodeId },
@@ -64,7 +63,6 @@ pub enum Lost {
 
 impl LedgerEntry {
     /// A loss that concerns the operations that were open at its time.
-    #[doc(hidden)]
     pub fn instant(at: SimTime, reason: Reason, lost: Lost) -> Self {
         LedgerEntry { at, reason, lost, since: at, until: at }
     }

@@ -7,7 +7,6 @@ macro_rules! reasons {
     ($($reason:ident $name:literal, $rule:literal, $prevention:expr;)*) => {
         /// Why Kafka allows a finding.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-        #[non_exhaustive]
         pub enum Reason {
             $(#[doc = $rule] #[serde(rename = $name)] $reason,)*
         }

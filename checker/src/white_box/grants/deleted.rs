@@ -12,7 +12,6 @@ use broker_types::{NodeId, Offset, TopicIdPartition};
 
 impl WhiteBox {
     /// The files of `node` reach up to `end` in a partition of a deleted topic, whose facts are no longer derived.
-    #[doc(hidden)]
     pub fn deleted_log_reached(&mut self, node: NodeId, partition: TopicIdPartition, end: Offset) {
         let known = self.past.deleted_ends.entry(partition).or_default().entry(node).or_default();
         *known = end.max(*known);

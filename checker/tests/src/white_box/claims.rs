@@ -5,15 +5,8 @@ use super::*;
 use ReplicaRole::{Follower, Leader};
 use checker::{NO_EVIDENCE, Pace, StoredReplica};
 
-fn edited(mut files: StoredReplica, edit: impl FnOnce(&mut StoredReplica)) -> StoredReplica {
-    edit(&mut files);
-    files
-}
-
 fn stored() -> StoredReplica {
-    edited(StoredReplica::default(), |files| {
-        (files.recovery_point, files.epochs) = (Offset(1), vec![(LeaderEpoch(0), Offset(0))]);
-    })
+    StoredReplica { recovery_point: Offset(1), epochs: vec![(LeaderEpoch(0), Offset(0))], ..StoredReplica::default() }
 }
 
 /// Broker 3 has the first record, and is outside the ISR.
@@ -66,29 +59,29 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     ("node-state", "a leader takes a late request for a refused one", |story| story.extend(proposal("pwc"))),
     ("node-state", "a transaction completes before its marker is committed", |story| story.extend(completes(0))),
     ("node-state", "a checkpoint is ahead of the log", |story| {
-        story.push(Stores(edited(stored(), |files| files.recovery_point = Offset(2)).into()));
+        story.push(Stores(StoredReplica { recovery_point: Offset(2), ..stored() }.into()));
     }),
     ("node-state", "a truncation is not synced", |story| {
-        story.push(Stores(edited(stored(), |files| files.has_unsynced_cut = true).into()));
+        story.push(Stores(StoredReplica { has_unsynced_cut: true, ..stored() }.into()));
     }),
     ("node-state", "a checkpoint has an epoch that was truncated", |story| {
-        story.push(Stores(edited(stored(), |files| files.epochs = vec![(LeaderEpoch(4), Offset(0))]).into()));
+        story.push(Stores(StoredReplica { epochs: vec![(LeaderEpoch(4), Offset(0))], ..stored() }.into()));
     }),
     ("node-state", "recovery drops an epoch only from memory", |story| {
         let epochs = vec![(LeaderEpoch(0), Offset(0)), (LeaderEpoch(4), Offset(1))];
-        story.push(Stores(edited(stored(), |files| (files.epochs, files.is_recovered) = (epochs, true)).into()));
+        story.push(Stores(StoredReplica { epochs, is_recovered: true, ..stored() }.into()));
     }),
     ("node-state", "a segment is deleted before its producers are saved", |story| {
-        story.push(Stores(edited(stored(), |files| files.first_segment = Offset(1)).into()));
+        story.push(Stores(StoredReplica { first_segment: Offset(1), ..stored() }.into()));
     }),
     ("fetch-progress", "a follower outside the ISR never gets its turn", |story| story.extend(appends(false))),
 ];
 
 #[test]
 fn the_legal_neighbors_of_these_changes_pass() {
-    let saved = edited(stored(), |files| (files.first_segment, files.last_snapshot) = (Offset(1), Offset(1)));
+    let saved = StoredReplica { first_segment: Offset(1), last_snapshot: Offset(1), ..stored() };
     // Beyond the recovery point, the batches decide.
-    let unread = edited(StoredReplica::default(), |files| files.epochs = vec![(LeaderEpoch(4), Offset(0))]);
+    let unread = StoredReplica { epochs: vec![(LeaderEpoch(4), Offset(0))], ..StoredReplica::default() };
     let files = [stored(), saved, unread].map(|one| Stores(one.into())).into();
     for more in [proposal("pw"), proposal("pwpc"), appends(true), completes(1).into(), files] {
         let results = calm::judge(&[calm::story(), more.clone()].concat());

@@ -112,7 +112,7 @@ fn records_that_return_with_a_former_leader_may_hang_only_if_their_marker_was_co
         let mut unclean = ctx();
         unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
         let ctx = Context { ledger: Some(observe(unclean.clone(), &story.concat()).ledger()), ..unclean };
-        ctx.blocked_group("billing", data(), None).is_some()
+        ctx.blocked_group("billing", data()).is_some()
     };
     assert!(may_hang(50, 1));
     assert!(!may_hang(50, 0), "the coordinator has to repeat a marker that was not committed");

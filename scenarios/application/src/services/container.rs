@@ -152,15 +152,18 @@ impl Container {
     /// How its guest starts. `is_new` says that it replaces the container of the last start.
     pub(crate) fn start(&self, is_new: bool) -> sim_guest::Container {
         let user = self.resolved.as_ref().map(|resolved| resolved.user.clone()).unwrap_or_default();
-        let mut start = sim_guest::Container::default();
-        (start.user, start.group, start.groups, start.has_init) = (user.id, user.group, user.groups, self.has_init);
-        start.keeps_only = is_new.then(|| self.mount_points().cloned().collect());
-        start.health_check = self.health.as_ref().map(|health| sim_guest::HealthCheck {
-            command: health.test.clone(),
-            interval: health.interval.min(LONGEST_INTERVAL),
-            timeout: health.timeout,
-        });
-        start
+        sim_guest::Container {
+            user: user.id,
+            group: user.group,
+            groups: user.groups,
+            has_init: self.has_init,
+            keeps_only: is_new.then(|| self.mount_points().cloned().collect()),
+            health_check: self.health.as_ref().map(|health| sim_guest::HealthCheck {
+                command: health.test.clone(),
+                interval: health.interval.min(LONGEST_INTERVAL),
+                timeout: health.timeout,
+            }),
+        }
     }
 
     pub(crate) fn mount_points(&self) -> impl Iterator<Item = &PathBuf> {

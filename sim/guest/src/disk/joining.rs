@@ -22,12 +22,6 @@ pub struct GuestDisk {
     pub content: DiskContent,
 }
 
-/// Like [`join_guests`], with the same folder of each guest.
-#[must_use]
-pub fn join_disks(disks: Vec<(String, DiskContent)>, folder: &str) -> DiskContent {
-    join_guests(disks.into_iter().map(|(place, content)| GuestDisk { place, folder: folder.into(), content }).collect())
-}
-
 /// Returns a disk with the folder of each guest at its place. Unless the first guest is a container, all its files are
 /// also under their own names. No file has an owner.
 #[must_use]

@@ -6,7 +6,7 @@ mod journal;
 mod listing;
 mod open_files;
 
-pub use joining::{DiskContent, GuestDisk, join_disks, join_guests};
+pub use joining::{DiskContent, GuestDisk, join_guests};
 pub use listing::written_files;
 pub(crate) use open_files::OpenFiles;
 

@@ -57,19 +57,16 @@ fn process_1_ignores_signals_without_a_handler_and_adopts_orphans() {
     let seen = script(line, Container::default());
     assert_eq!((seen.output.as_str(), seen.end), ("1 0\nPPid:\t1\nalive\n", Some(End::Exited(0))));
 
-    let mut with_init = Container::default();
-    with_init.has_init = true;
+    let with_init = Container { has_init: true, ..Container::default() };
     assert_eq!(script("sleep 70", with_init).end, Some(End::Signaled(15)));
 }
 
 #[test]
 fn a_health_check_runs_as_the_user_until_it_passes() {
-    let mut container = Container::default();
-    (container.user, container.group) = (70, 71);
     let line = "echo >> count; id -u; case $(wc -l < count) in 1) exit 3;; 2) sleep 20;; esac";
     let command = ["sh", "-c", line].map(str::to_owned).into();
-    container.health_check =
-        Some(HealthCheck { command, interval: Duration::from_secs(1), timeout: Duration::from_secs(5) });
+    let check = HealthCheck { command, interval: Duration::from_secs(1), timeout: Duration::from_secs(5) };
+    let container = Container { user: 70, group: 71, health_check: Some(check), ..Container::default() };
     let expected = "health Some(Exited(3)) 70\nhealth None 70\nhealth Some(Exited(0)) 70\n70:71\n";
     assert_eq!(script("sleep 40; stat -c %u:%g count", container).output, expected);
 }
@@ -81,8 +78,8 @@ fn after_power_loss(seed: u64, volume: Option<&str>) -> String {
         chown 70:71 . old old/a old/own; chmod 750 old; sync; sleep 9";
     let folder = folder();
     let program = program(folder.path(), &["sh", "-c", line]);
-    let mut second = Container::default();
-    second.keeps_only = volume.map(|volume| vec![program.folder.join(volume)]);
+    let keeps_only = volume.map(|volume| vec![program.folder.join(volume)]);
+    let second = Container { keeps_only, ..Container::default() };
     in_world(seed, |world| async move {
         let guest = Guest::start_in(&world, "guest", program, None, vec![Container::default(), second]);
         world.sleep(Duration::from_secs(4)).await;

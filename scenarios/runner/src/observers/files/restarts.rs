@@ -19,12 +19,14 @@ pub(crate) fn replica(
     let is_needed = |name: &str| is_rewritten || [".log", ".snapshot", ".swap"].iter().any(|end| name.ends_with(end));
     let disk = world.files_snapshot(host, folder, &is_needed);
 
-    let mut stored = StoredReplica::default();
-    stored.recovery_point = checkpoints.entry(&synced, folder, "recovery-point-offset-checkpoint").unwrap_or_default();
+    let recovery_point = checkpoints.entry(&synced, folder, "recovery-point-offset-checkpoint").unwrap_or_default();
     let checkpoint = world.synced_from(host, format!("{folder}leader-epoch-checkpoint"), 0);
-    stored.epochs = epoch_starts(&checkpoint).unwrap_or_default();
-    stored.has_unsynced_cut =
-        is_rewritten && world.unsynced_cuts(host, folder).iter().any(|name| name.ends_with(".log"));
+    let mut stored = StoredReplica {
+        recovery_point,
+        epochs: epoch_starts(&checkpoint).unwrap_or_default(),
+        has_unsynced_cut: is_rewritten && world.unsynced_cuts(host, folder).iter().any(|name| name.ends_with(".log")),
+        ..StoredReplica::default()
+    };
 
     // While the cleaner replaces segments, their names show neither the former log nor the next one.
     if disk.names_after(folder).all(|name| !name.ends_with(".swap")) {
