@@ -11,6 +11,7 @@ use crate::evidence::ledger::LedgerEntry;
 use crate::evidence::rule::Rule;
 use broker_types::{CoordinatorKind, NodeId, Offset, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
+use serde_with::{As, Same, Seq};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -278,20 +279,20 @@ pub struct Context {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit_timeout_ms: Option<u64>,
     /// The configuration of single partitions.
-    #[serde(with = "super::pairs")]
+    #[serde(with = "As::<Seq<(Same, Same)>>")]
     pub partitions: BTreeMap<TopicIdPartition, PartitionRules>,
     /// The highest offset below which an operator requested the deletion of records, or retention was allowed to delete them.
-    #[serde(with = "super::pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(with = "As::<Seq<(Same, Same)>>", skip_serializing_if = "BTreeMap::is_empty")]
     pub deleted_below: BTreeMap<TopicIdPartition, Offset>,
     /// The highest log start that a replica has reported.
-    #[serde(with = "super::pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(with = "As::<Seq<(Same, Same)>>", skip_serializing_if = "BTreeMap::is_empty")]
     pub log_starts: BTreeMap<TopicIdPartition, Offset>,
     /// The highest offset up to which the log cleaner of a replica has rewritten its log.
-    #[serde(with = "super::pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(with = "As::<Seq<(Same, Same)>>", skip_serializing_if = "BTreeMap::is_empty")]
     pub cleaned_below: BTreeMap<TopicIdPartition, Offset>,
     /// The leaders of a partition, from the first one that had not copied all deleted records: where its epoch starts, and the
     /// first offset that it copied.
-    #[serde(with = "super::pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(with = "As::<Seq<(Same, Same)>>", skip_serializing_if = "BTreeMap::is_empty")]
     pub copied_from: BTreeMap<TopicIdPartition, Vec<(Offset, Offset)>>,
     /// Replaced values of `min.insync.replicas` that a broker may still use.
     #[serde(skip)]
@@ -327,7 +328,7 @@ pub struct Context {
     pub old_coordinators: BTreeSet<CoordinatorKind>,
     /// The excuses for losses by partition, from [`crate::WhiteBox::excuses`]. `None` if the brokers were not observed,
     /// as in a history from another cluster: checks then use `losses` and the configuration.
-    #[serde(with = "super::pairs::optional")]
+    #[serde(with = "As::<Option<Seq<(Same, Same)>>>")]
     pub excuses: Option<BTreeMap<TopicIdPartition, Vec<Excuse>>>,
     /// Partitions whose final reads reached the end of the log.
     pub final_reads_reached_end: BTreeSet<TopicIdPartition>,
@@ -350,13 +351,13 @@ pub struct Context {
     #[serde(skip)]
     pub keeps_each_place: bool,
     /// Names of topics, for evidence.
-    #[serde(with = "super::pairs")]
+    #[serde(with = "As::<Seq<(Same, Same)>>")]
     pub topics: BTreeMap<TopicId, String>,
     /// Names of nodes, for evidence.
-    #[serde(with = "super::pairs")]
+    #[serde(with = "As::<Seq<(Same, Same)>>")]
     pub nodes: BTreeMap<NodeId, String>,
     /// Names of the clients behind sessions, for evidence.
-    #[serde(with = "super::pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(with = "As::<Seq<(Same, Same)>>", skip_serializing_if = "BTreeMap::is_empty")]
     pub sessions: BTreeMap<SessionId, String>,
     /// The voters of the metadata quorum. If empty, rules that need them are skipped.
     pub voters: Vec<NodeId>,

@@ -10,7 +10,6 @@ pub(crate) mod grant;
 pub(crate) mod health;
 pub(crate) mod history;
 pub(crate) mod ledger;
-mod pairs;
 pub(crate) mod registration;
 pub(crate) mod reply;
 pub(crate) mod rule;

@@ -3,6 +3,7 @@
 use super::history::SimTime;
 use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 use serde::{Deserialize, Serialize};
+use serde_with::{As, Same, Seq};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -11,7 +12,7 @@ use std::ops::Range;
 #[serde(default)]
 pub struct Lineage {
     /// Only those that have lost or removed something.
-    #[serde(with = "super::pairs")]
+    #[serde(with = "As::<Seq<(Same, Same)>>")]
     pub(crate) partitions: BTreeMap<TopicIdPartition, PartitionSummary>,
     pub(crate) links: Vec<Link>,
 }

@@ -142,7 +142,7 @@ pub fn check_recorded_history(text: &str, options: &Options) -> Result<CheckedHi
     };
     if form == Form::JsonLines {
         options.conventions.validate(None)?;
-        return judge_json(text.trim_start_matches('\u{feff}'), options);
+        return judge_json(text, options);
     }
     let operations = read_operations(text, form)?;
     let model = options.model.or_else(|| model_of(&operations));

@@ -38,7 +38,7 @@ pub(super) fn is_from_nemesis(fields: &str) -> bool {
 }
 
 fn fields_of(line: &str, form: Form) -> Option<&str> {
-    if form == Form::JepsenLog { message(line) } else { Some(line.trim_start_matches('\u{feff}')) }
+    if form == Form::JepsenLog { message(line) } else { Some(line) }
 }
 
 /// Returns the lines of operations, each converted to the map that EDN histories have.

@@ -31,7 +31,6 @@ impl Form {
     /// # Errors
     /// Reports that line if it has none of the formats.
     pub fn of(text: &str) -> Result<Option<Form>, String> {
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         let begins = |signs: &str| text.chars().filter(|c| !c.is_whitespace()).take(signs.len()).eq(signs.chars());
         if begins("[{\"") {
             return Ok(Some(Form::JepsenJson));
@@ -60,18 +59,23 @@ impl Form {
     }
 }
 
-/// Converts a file to text. Jepsen writes its log in the encoding of the platform, so lines of a log that are not operations may
-/// contain any bytes.
+/// Decodes a history like any other text file, with two exceptions. Jepsen writes its log in the encoding of the
+/// platform, so lines of a log that are not operations may contain any bytes. Clojure prints NUL in strings unescaped.
 ///
 /// # Errors
-/// Reports the first other line that is not UTF-8. Replacing its bytes could make different values equal.
+/// Reports the first other line that is not text. Replacing its bytes could make different values equal.
 pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
-    let bytes = match String::from_utf8(bytes) {
+    let error = match user_text::decode(&bytes) {
         Ok(text) => return Ok(text),
-        Err(error) => error.into_bytes(),
+        Err(error) => error,
     };
     let text = String::from_utf8_lossy(&bytes);
-    let is_log = Form::of(&text) == Ok(Some(Form::JepsenLog));
+    let begins_as_binary = bytes.iter().take_while(|byte| !matches!(byte, b'"' | b'\n')).any(|byte| *byte == 0);
+    let is_log = match Form::of(&text) {
+        Ok(Some(form)) if !begins_as_binary => form == Form::JepsenLog,
+        _ => return Err(error.to_string()),
+    };
+
     let mut start = 0;
     for (number, (raw, line)) in (1u64..).zip(bytes.split(|byte| *byte == b'\n').zip(text.lines())) {
         if let Err(error) = std::str::from_utf8(raw)

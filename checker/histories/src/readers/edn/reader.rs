@@ -110,8 +110,7 @@ enum Mode {
 impl<'a> Reader<'a> {
     #[must_use]
     pub fn new(text: &'a str) -> Self {
-        let at = if text.starts_with('\u{feff}') { '\u{feff}'.len_utf8() } else { 0 };
-        let position = Position { at, line: 1, line_start: at };
+        let position = Position { at: 0, line: 1, line_start: 0 };
         Reader { text, position, open: Vec::new(), items: Vec::new(), mode: Mode::Forms, is_json: false }
     }
 
