@@ -11,7 +11,6 @@ const QUOTED: usize = 300;
 
 /// An earlier one explains a later one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Cause {
     FullDisk,
     Offline,

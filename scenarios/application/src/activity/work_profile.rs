@@ -12,7 +12,6 @@ const MAX_SPANS: usize = 100_000;
 const SUDDEN: [&str; 4] = ["kill-command", "restart-command", "replace-command", "power-off-command"];
 
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub struct Profile {
     /// The number of requests until it last finished its work. Later ones are mostly polls that find nothing.
     pub requests: BTreeMap<ApiKey, u64>,

@@ -43,7 +43,6 @@ pub struct Feed {
 
 /// What a record can have besides the bytes of its key and its value.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Details {
     /// `None` for [`Feed::input`].
     pub topic: Option<String>,

@@ -25,7 +25,6 @@ const UNKNOWN: &str = "unknown";
 /// A path below the working folder is relative, so that the checkouts of several machines can be compared.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Dependency {
     /// The records that the application gets.
     Input,

@@ -104,7 +104,6 @@ impl Files {
 /// Something that each user has at another path.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Place {
     SystemFile,
     SystemFolder,

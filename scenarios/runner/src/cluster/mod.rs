@@ -168,7 +168,6 @@ impl Shared {
         self.with(|inner| look(&inner.view))
     }
 
-    #[doc(hidden)]
     pub fn settings<T>(&self, act: impl FnOnce(&mut state::topic_settings::Settings) -> T) -> T {
         self.with(|inner| act(&mut inner.settings))
     }
@@ -177,7 +176,6 @@ impl Shared {
         self.with(|inner| act(inner.node_settings.entry(node).or_default()))
     }
 
-    #[doc(hidden)]
     pub fn mailbox<T>(&self, act: impl FnOnce(&mut mailbox::BridgeMailbox) -> T) -> T {
         self.with(|inner| act(&mut inner.mailbox))
     }
@@ -207,7 +205,6 @@ impl Shared {
         })
     }
 
-    #[doc(hidden)]
     pub fn events<T>(&self, act: impl FnOnce(&mut state::events::Events) -> T) -> T {
         self.with(|inner| act(&mut inner.view.awaited))
     }
@@ -218,7 +215,6 @@ impl Shared {
     }
 
     /// The messages between hosts. `None` in a run without observations.
-    #[doc(hidden)]
     pub fn sample(&self) -> Option<network::message_samples::Sample> {
         self.with(|inner| !inner.view.without_observations).then(|| self.sample.clone())
     }
@@ -235,14 +231,12 @@ impl Shared {
         self.view(View::check_predicates);
     }
 
-    #[doc(hidden)]
     pub fn acked_many(&self, partition: TopicIdPartition, records: usize) {
         self.with(|inner| inner.view.partitions.entry(partition).or_default().acked += records as u64);
         self.view(View::check_predicates);
     }
 
     /// Records that only markers and aborted records follow `end` in a partition of an application's input.
-    #[doc(hidden)]
     pub fn note_last_record(&self, partition: TopicIdPartition, end: broker_types::Offset) {
         self.with(|inner| inner.view.note_last_record(partition, end));
     }
@@ -263,7 +257,6 @@ impl Shared {
     }
 
     /// Counts the errors in a response to Produce, also those that the producer hides by a retry.
-    #[doc(hidden)]
     pub fn count_refusals(&self, at: checker::SimTime, response: Option<&broker_wire::Response>) {
         let Some(broker_wire::Response::Produce(body)) = response else { return };
         let codes = body.responses.iter().flat_map(|topic| &topic.partition_responses).map(|one| one.error_code);
@@ -278,7 +271,6 @@ impl Shared {
     }
 
     /// Gives access to the facts from which the client impact is computed.
-    #[doc(hidden)]
     pub fn facts(&self, act: impl FnOnce(&mut reports::accounting::Facts)) {
         self.with(|inner| act(&mut inner.view.facts));
     }
@@ -388,7 +380,6 @@ impl Shared {
         self.with(|inner| access(inner.probed.entry(node).or_default()))
     }
 
-    #[doc(hidden)]
     pub fn threads<T>(&self, access: impl FnOnce(&mut software::agent_threads::Threads) -> T) -> T {
         self.with(|inner| access(&mut inner.threads))
     }
@@ -402,7 +393,6 @@ impl Shared {
     }
 
     /// The judge cannot follow the nodes any more, so the run must not pass.
-    #[doc(hidden)]
     pub fn give_up(&self, why: String) {
         self.with(|inner| _ = inner.unreadable.get_or_insert(why));
     }
@@ -442,10 +432,8 @@ pub struct Cluster {
     /// The voters of the metadata quorum.
     pub voters: Vec<NodeId>,
     pub shared: Arc<Shared>,
-    #[doc(hidden)]
     pub requests: RequestFaults,
     /// `None` if the nodes report their facts themselves.
-    #[doc(hidden)]
     pub inbox: Option<derived::Inbox>,
 }
 

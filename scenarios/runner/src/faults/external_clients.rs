@@ -132,7 +132,6 @@ impl Faults<'_> {
     }
 
     /// Ends all faults, and drops the steps that have not fired.
-    #[doc(hidden)]
     pub fn call_off(&mut self) {
         self.due.retain(|_, due| !matches!(due, Due::Fire(_)));
         (self.waiting, self.listening) = Default::default();
@@ -152,7 +151,6 @@ impl Faults<'_> {
 
     /// Whether all faults that have started are over, and all nodes work. A fault that waits for a request harms nothing, and a
     /// busy machine still works.
-    #[doc(hidden)]
     pub fn is_calm(&mut self) -> bool {
         let waits = |word| {
             [
@@ -174,20 +172,17 @@ impl Faults<'_> {
     }
 
     /// The number of faults that have ended.
-    #[doc(hidden)]
     pub fn ended(&self) -> usize {
         let has_ended = |index: usize| self.cluster.shared.mailbox(|mailbox| mailbox.faults[index].ended.is_some());
         self.records.iter().filter(|record| record.to.is_some() || record.outside.is_some_and(has_ended)).count()
     }
 
     /// The faults that have started since there were `before`.
-    #[doc(hidden)]
     pub fn since(&self, before: usize) -> Vec<FaultLine> {
         self.account().0.split_off(before)
     }
 
     /// The steps that have not fired.
-    #[doc(hidden)]
     pub fn unfired(&self) -> impl Iterator<Item = &ScheduledStep> {
         self.steps.iter().zip(&self.fired).filter(|(_, has_fired)| !**has_fired).map(|(step, _)| step)
     }

@@ -210,7 +210,6 @@ impl<'a> Faults<'a> {
     }
 
     /// Adds a step. Its time counts from `zero`.
-    #[doc(hidden)]
     pub fn add(&mut self, step: ScheduledStep, zero: SimTime) {
         let index = self.steps.len();
         match &step.trigger {
@@ -776,7 +775,6 @@ impl<'a> Faults<'a> {
     }
 
     /// The number of faults that have started.
-    #[doc(hidden)]
     pub fn started(&self) -> usize {
         self.records.len()
     }

@@ -84,13 +84,11 @@ impl Recorder {
     }
 
     /// Returns `None` if it builds no such history.
-    #[doc(hidden)]
     pub fn wire<T>(&self, act: impl FnOnce(&mut wire::Wire) -> T) -> Option<T> {
         Some(act(&mut self.wire.as_ref()?.lock().expect("one thread per world")))
     }
 
     /// Reads the operations after the first `count`.
-    #[doc(hidden)]
     pub fn since<T>(&self, count: usize, look: impl FnOnce(&[checker::Op]) -> T) -> T {
         self.with(|inner| look(inner.history.ops.get(count..).unwrap_or_default()))
     }

@@ -13,7 +13,6 @@ impl Recorder {
     }
 
     /// The name of this client's host.
-    #[doc(hidden)]
     pub fn client(&self) -> Option<&str> {
         self.client.as_deref()
     }
@@ -42,7 +41,6 @@ impl Recorder {
     }
 
     /// The name of each session in `history`: `member-2`, and `member-2#2` for the instance that replaced it.
-    #[doc(hidden)]
     pub fn names(&self, history: &History) -> BTreeMap<SessionId, String> {
         let clients = self.with(|inner| inner.clients.clone());
         let mut instances: LeanMap<&str, u32> = LeanMap::new();

@@ -37,21 +37,15 @@ impl Situation {
 
 #[derive(Clone, Debug)]
 pub struct Failure {
-    #[doc(hidden)]
     pub kind: Kind,
     /// When it happened first.
-    #[doc(hidden)]
     pub situation: Situation,
     /// What the node has logged about it; can be empty.
-    #[doc(hidden)]
     pub excerpt: Vec<String>,
     /// The exception behind it, with its place.
-    #[doc(hidden)]
     pub cause: Option<String>,
-    #[doc(hidden)]
     pub explanation: Explanation,
     /// How often this process had it.
-    #[doc(hidden)]
     pub count: u64,
 }
 
@@ -73,7 +67,6 @@ pub enum Explanation {
 
 impl Failure {
     /// `broker-1 exited with code 1`.
-    #[doc(hidden)]
     pub fn phrase(&self) -> String {
         let node = crate::node_names::node_name(self.situation.node);
         match &self.kind {
@@ -85,7 +78,6 @@ impl Failure {
     }
 
     /// The phrase, followed by the node's error and its cause.
-    #[doc(hidden)]
     pub fn phrase_with_error(&self) -> String {
         [self.phrase()].into_iter().chain(self.excerpt.iter().take(2).cloned()).collect::<Vec<_>>().join(": ")
     }

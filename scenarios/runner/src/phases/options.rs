@@ -36,9 +36,7 @@ pub struct Options {
     pub from_wire: bool,
     /// Updated while the run goes on.
     pub status: Arc<Status>,
-    #[doc(hidden)]
     pub observer: Option<Arc<dyn Observer>>,
-    #[doc(hidden)]
     pub overtime: Option<Overtime>,
 }
 
@@ -92,10 +90,8 @@ pub struct Status {
     /// Records returned to consumers.
     pub read: AtomicU64,
     /// The planted branches that the run has reached.
-    #[doc(hidden)]
     pub reached: Arc<Reached>,
     /// The points of disks that steps have counted, once the run has ended.
-    #[doc(hidden)]
     pub disk_points: AtomicU64,
     world_cpu: std::sync::OnceLock<Duration>,
 }
@@ -119,7 +115,6 @@ impl Drop for WorldCpu {
 
 impl Status {
     /// The CPU time of the world, once it has ended.
-    #[doc(hidden)]
     pub fn world_cpu(&self) -> Duration {
         self.world_cpu.get().copied().unwrap_or_default()
     }

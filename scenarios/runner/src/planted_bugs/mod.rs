@@ -39,7 +39,6 @@ impl PlantedBug {
     }
 
     /// Whether the catalog has a scenario in which [`Self::check`] finds it.
-    #[doc(hidden)]
     pub fn has_scenario(&self) -> bool {
         self.scenario != SWARM
     }

@@ -231,13 +231,11 @@ impl Shared {
         &self.first_software
     }
 
-    #[doc(hidden)]
     pub fn behavior(&self) -> &Behavior {
         self.first_software.behavior()
     }
 
     /// Chooses what the next starts of a node run. Its present process goes on.
-    #[doc(hidden)]
     pub fn install(&self, node: NodeId, software: Arc<dyn NodeSoftware>) {
         self.with(|inner| inner.installed.push((node, software)));
     }

@@ -93,10 +93,8 @@ pub struct View {
     /// The judge's committed offset of each partition that a group was ever assigned.
     positions: LeanMap<GroupId, BTreeMap<TopicIdPartition, Offset>>,
     /// The highest log start that a replica of each partition has reported.
-    #[doc(hidden)]
     pub log_starts: BTreeMap<TopicIdPartition, Offset>,
     /// The offset up to which each replica has compacted its log.
-    #[doc(hidden)]
     pub cleaned: LeanMap<(NodeId, TopicIdPartition), Offset>,
     /// The markers and aborted records at the end of an application's input. Most consumers never commit them.
     after_last_record: LeanMap<TopicIdPartition, std::ops::Range<Offset>>,
@@ -110,7 +108,6 @@ pub struct View {
     pub(crate) starts: LeanMap<NodeId, (sim::SimTime, Offset)>,
     pub(crate) awaited: Events,
     /// See [`reports::Timeline::node_errors`].
-    #[doc(hidden)]
     pub errors: BTreeMap<NodeId, (Duration, String)>,
     /// The newest producer id of each transactional id.
     producers: LeanMap<TransactionalId, ProducerId>,
@@ -130,7 +127,6 @@ pub struct View {
     pub(crate) groups_replicated: Option<Duration>,
     /// When the processes of nodes started and ended.
     pub processes: Vec<ProcessChange>,
-    #[doc(hidden)]
     pub facts: reports::accounting::Facts,
     pub(crate) signals: crate::observers::coverage_signals::Collector,
 }
@@ -173,7 +169,6 @@ impl View {
     }
 
     /// The path of a replica's files, with a slash at the end.
-    #[doc(hidden)]
     pub fn folder(&self, node: NodeId, partition: TopicIdPartition) -> String {
         format!("{}/{}/", crate::node_names::log_dir(self.directory(node, partition)), self.partition_name(partition))
     }
@@ -494,13 +489,11 @@ impl View {
     }
 
     /// The state of each group.
-    #[doc(hidden)]
     pub fn group_states(&self) -> impl Iterator<Item = (&GroupId, GroupState)> {
         self.groups.iter().map(|(name, group)| (name, group.state))
     }
 
     /// The topics that exist, without Kafka's internal ones.
-    #[doc(hidden)]
     pub fn topics(&self) -> Vec<scenarios_file::Topic> {
         let is_internal = |name: &str| CoordinatorKind::ALL.iter().any(|kind| kind.topic() == name);
         let topics = self.ids.keys().filter(|name| !is_internal(name)).filter_map(|name| {
@@ -510,30 +503,25 @@ impl View {
         topics.filter(|topic| topic.partitions > 0).collect()
     }
 
-    #[doc(hidden)]
     pub fn has_open_transactions(&self) -> bool {
         !self.open_transactions.is_empty()
     }
 
     /// Whether an open transaction has written to this topic.
-    #[doc(hidden)]
     pub fn has_open_transaction_in(&self, topic: TopicId) -> bool {
         self.open_transactions.values().flatten().any(|partition| partition.topic == topic)
     }
 
     /// The highest offset that a coordinator has for a partition, in any group.
-    #[doc(hidden)]
     pub fn committed_offset(&self, partition: TopicIdPartition) -> Option<Offset> {
         self.positions.values().filter_map(|offsets| offsets.get(&partition)).max().copied()
     }
 
     /// The lowest such offset. A group that has got the partition, but has committed nothing, is at 0.
-    #[doc(hidden)]
     pub fn lowest_offset(&self, partition: TopicIdPartition) -> Option<Offset> {
         self.positions.values().filter_map(|offsets| offsets.get(&partition)).min().copied()
     }
 
-    #[doc(hidden)]
     pub fn has_committed(&self, group: &GroupId) -> bool {
         self.positions.get(group).is_some_and(|offsets| offsets.values().any(|offset| *offset > Offset::ZERO))
     }
@@ -553,7 +541,6 @@ impl View {
     }
 
     /// Whether a group has committed less than a partition has.
-    #[doc(hidden)]
     pub fn has_lag(&self) -> bool {
         self.positions.keys().any(|group| self.reading(&Subject::GroupLag(group.to_string())) > Some(0))
     }

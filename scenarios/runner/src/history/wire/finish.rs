@@ -9,15 +9,11 @@ use checker::{History, Op, OpId, OpKind, Outcome, Read, SessionId, SimTime, Valu
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 pub struct Finished {
-    #[doc(hidden)]
     pub history: History,
-    #[doc(hidden)]
     pub details: Details,
     /// The client id of each session.
-    #[doc(hidden)]
     pub sessions: BTreeMap<SessionId, String>,
     /// Topics that producers named, and that were deleted and created again. A name does not show which one a request reached.
-    #[doc(hidden)]
     pub ambiguous: BTreeSet<String>,
 }
 

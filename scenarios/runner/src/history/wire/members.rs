@@ -33,7 +33,6 @@ impl Members {
 
 impl Wire {
     /// The process of an instance has ended, and with it its members.
-    #[doc(hidden)]
     pub fn process_ended(&mut self, index: usize, at: SimTime) {
         for (_, member) in self.members.known.values_mut().filter(|(instance, _)| *instance == Some(index)) {
             member.ended.get_or_insert(at);

@@ -32,18 +32,13 @@ const MAX_BATCH_BYTES: usize = 256 << 20;
 #[derive(Clone, Debug)]
 pub struct Origin {
     /// Identifies the connection, together with `broker`.
-    #[doc(hidden)]
     pub peer: u64,
-    #[doc(hidden)]
     pub broker: NodeId,
     /// `client.id`.
-    #[doc(hidden)]
     pub client: Arc<str>,
     /// It does the final reads.
-    #[doc(hidden)]
     pub is_final: bool,
     /// The index of the application's instance.
-    #[doc(hidden)]
     pub instance: Option<usize>,
 }
 

@@ -39,7 +39,6 @@ impl RequestWatcher {
     }
 
     /// Watches a connection of the application's instance with this index.
-    #[doc(hidden)]
     pub fn of_instance(scene: Scene, broker: NodeId, instance: usize) -> Self {
         let host = scene.shared.mailbox(|mailbox| match &mailbox.instances[..] {
             [only] if only.service.is_none() => None,
@@ -116,7 +115,6 @@ impl Scene {
         self.recorder.wire(|wire| wire.request(origin, now, request))?
     }
 
-    #[doc(hidden)]
     pub fn answered_on_wire(&self, pending: &Pending, response: Option<&Response>) {
         let leader = |wire: &Wire, partition| {
             let partition = self.resolve(wire, partition);
@@ -127,7 +125,6 @@ impl Scene {
     }
 
     /// The partition with the present id of its topic, if a request had its name.
-    #[doc(hidden)]
     pub fn partition_on_wire(&self, partition: TopicIdPartition) -> TopicIdPartition {
         self.recorder.wire(|wire| self.resolve(wire, partition)).unwrap_or(partition)
     }
