@@ -1,6 +1,7 @@
-//! The last phase: the judge's verdict on the evidence, as a report.
+//! The last phase: [`checks`] checks the evidence, and [`report`] assembles the report.
 
 mod assumptions;
+mod checks;
 mod limits;
 pub(crate) mod node_failures;
 mod report;
@@ -10,13 +11,13 @@ use super::evidence::{Evidence, Notes};
 use super::options::Options;
 use super::waiting::work_budget::Cut;
 use crate::history::moment;
-use checker::{Context, Verdict};
-use report::judge;
+use checker::{Context, History, Verdict};
 use reports::{RunReport, Timeline};
 use scenarios_file::{ExpectedVerdict, Scenario};
 use sim::trace::Checkpoint;
 use sim::{NodePanic, RunEnd, RunOutcome, TraceRecord};
 use std::collections::BTreeMap;
+use std::path::Path;
 
 /// The checkpoints of a trace, and its end.
 pub(super) fn checkpoints(trace: &TraceRecord) -> Vec<Checkpoint> {
@@ -24,7 +25,7 @@ pub(super) fn checkpoints(trace: &TraceRecord) -> Vec<Checkpoint> {
     trace.checkpoints.iter().copied().chain([end]).collect()
 }
 
-/// Judges a run and writes the files that its options name.
+/// Checks a run, assembles its report, and writes the files that its options name.
 pub(super) fn report(
     scenario: &Scenario,
     seed: u64,
@@ -44,7 +45,7 @@ pub(super) fn report(
     let cut_off = |notes: &Notes, why: &str| {
         notes.cut_off(scenario, moment(run.simulated), checker::EndState::default(), why.to_owned())
     };
-    let evidence = match run.end {
+    let mut evidence = match run.end {
         RunEnd::Finished(evidence) => evidence,
         RunEnd::DriverPanicked { message, location } => {
             let (name, host, incarnation) = ("the runner".to_owned(), sim::HostId(u32::MAX), sim::Incarnation(1));
@@ -59,9 +60,27 @@ pub(super) fn report(
         RunEnd::PollLimit => cut_off(notes, "tasks ran without end while simulated time stood still"),
         RunEnd::Stuck => cut_off(notes, "all tasks waited for each other"),
     };
-    judge(&mut report, scenario, options, clients, evidence, &run.panics);
+
+    let recorded = checks::take_history(&mut evidence, moment(sim::SimTime::from_millis(report.simulated_ms + 1)));
+    if let Some(file) = &options.history
+        && let Err(error) = write_history(file, &evidence.context, &recorded.history)
+    {
+        eprintln!("trial: {}: {error}", file.display());
+    }
+
+    let checked = checks::check_run(scenario, options, clients, &mut evidence, recorded, &run.panics);
+    report::assemble(&mut report, scenario, options, evidence, checked);
+    // The limits apply to the client impact, which only the assembled report contains.
+    limits::judge(&mut report, &scenario.expect.at_most);
     report.timeline.last_waits.clone_from(&notes.waits);
     report
+}
+
+fn write_history(file: &Path, context: &Context, history: &History) -> std::io::Result<()> {
+    if let Some(folder) = file.parent() {
+        std::fs::create_dir_all(folder)?;
+    }
+    checker::write_recording_to(context, history, &mut std::fs::File::create(file)?)
 }
 
 /// The events that a trace still has, one per line: number, time, host, kind and payload in hex.

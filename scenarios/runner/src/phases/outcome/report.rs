@@ -1,139 +1,50 @@
-//! Runs the checks of the history, and fills a report with the verdict and the timeline.
+//! Assembles the report of a checked run: its verdict, its timeline, its client impact and the known causes.
 
-use crate::cluster::{Behavior, Layout, derived, scenery};
-use crate::history::moment;
-use crate::history::wire::Details;
-use crate::phases::clients::{Clients, Judged, Seen};
+use super::assumptions;
+use super::checks::CheckedRun;
+use crate::cluster::{Behavior, Layout, View, scenery};
 use crate::phases::evidence::Evidence;
 use crate::phases::options::Options;
-use crate::phases::{checker_context, judge_failures};
-use crate::planted_bugs;
+use crate::phases::{boot, checker_context};
+use crate::{fixes, partition_rules, planted_bugs};
 use broker_types::CoordinatorKind;
 use broker_types::lean::LeanSet;
-use checker::cite;
-use checker::{
-    CheckOutcome, CheckResult, Context, History, Isolation, OpKind, Outcome, Progress, Read, RequirementKind,
-    Requirements, SimTime,
-};
+use checker::{CheckOutcome, CheckResult, Context, History, Isolation, OpKind, Outcome, Read, SimTime};
 use reports::account::{Account, Kind};
+use reports::accounting::Facts;
 use reports::{CheckLine, ClientResults, Lag, RunReport, Timeline};
-use scenarios_file::{EventKind, Scenario, Workload};
-use sim::NodePanic;
+use scenarios_file::{Scenario, Workload};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub(crate) fn judge(
+/// Fills an empty report with the results of the checks, and with all that a later build needs to show the run.
+pub(super) fn assemble(
     report: &mut RunReport,
     scenario: &Scenario,
     options: &Options,
-    clients: &dyn Clients,
-    mut evidence: Evidence,
-    panics: &[NodePanic],
+    evidence: Evidence,
+    run: CheckedRun,
 ) {
-    let (history, details, remarks) =
-        history(&mut evidence, moment(sim::SimTime::from_millis(report.simulated_ms + 1)));
-    if let Some(file) = &options.history {
-        let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
-        let write = |()| checker::write_recording_to(&evidence.context, &history, &mut std::fs::File::create(file)?);
-        if let Err(error) = folder.and_then(write) {
-            eprintln!("trial: {}: {error}", file.display());
-        }
-    }
-
-    let software = evidence.shared.software().clone();
+    let Evidence { shared, context, faults, in_sync, boot_failed, .. } = evidence;
+    let software = shared.software();
     let behavior = software.behavior();
-    let mut checks = evidence.checks;
-    let (of_history, harmed) = checker::check_history_and_count(&history, &evidence.context);
-    checks.extend(of_history);
-    for check in checks.iter_mut().filter(|check| behavior.turns_off(&check.id).is_some()) {
-        *check = CheckResult::new(&check.id);
-    }
-    // Without all facts, a finding may be a legal loss that the judge has missed. The quorum has no legal losses.
-    if evidence.shared.unreadable().is_some() {
-        let is_of_quorum =
-            |id: &str| id != "metadata-answers" && (id.starts_with("quorum-") || id.starts_with("metadata-"));
-        checks
-            .iter_mut()
-            .filter(|check| !is_of_quorum(&check.id))
-            .for_each(|check| *check = CheckResult::new(&check.id));
-    }
-    checks.push(no_panic(panics));
-    let failures = evidence.shared.take_failures();
-    let (of_failures, tolerated) = judge_failures(&failures, &evidence.faults, behavior.logs_failures);
-    checks.extend(of_failures);
 
-    // Clients are not blamed for what a broken cluster did to them.
-    let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
-    let seen = Seen { history: &history, details: &details, ctx: &evidence.context };
-    let judged = clients.judge(&seen, cluster_failed);
-    let Judged { lines, caveats, entries, marks, assumptions: mut assumed, .. } = judged;
-    checks.extend(judged.checks);
-    let (of_threads, about_agent) = evidence.shared.threads(|threads| (threads.check(), threads.assumptions()));
-    assumed.extend(about_agent);
-    checks.extend(of_threads);
-    let mut requirements = Requirements::default();
-    if let Some(cut) = evidence.cut {
-        cut.mark(&mut checks);
-        requirements.add(RequirementKind::Runs.missing(checker::WORK_LIMIT, &cut.reason()));
-    }
-    requirements.extend(judged.gaps.iter().map(|gap| RequirementKind::Application.missing(checker::COMPLETE_RUN, gap)));
-    checks.sort_by(|a, b| a.id.cmp(&b.id));
-
-    // A run without a violation passes only if it did what its scenario is about.
-    let (acked, read) = evidence.recorder.counts();
-    report.marks =
-        evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).collect());
-    report.marks.extend(marks);
-    let missing = scenario.expect.marks.iter().filter(|mark| !report.marks.contains_key(&mark.to_string()));
-    let (missing, unseen) = missing.partition::<Vec<&scenarios_file::NamedMark>, _>(|mark| {
-        behavior.reports_facts() || derived::is_seen(EventKind::Mark(mark.0))
-    });
-    let unseen = unseen
-        .iter()
-        .map(|mark| format!("No file or message shows whether the run reached the coverage point {mark}."));
-    let has = |kind: fn(&Workload) -> bool| scenario.workloads.iter().any(kind);
-    let progress = Progress {
-        acked,
-        read,
-        // A custom workload may only produce or only consume.
-        produces: has(|workload| matches!(workload, Workload::Produce(_)) || workload.transactional().is_some())
-            || (!options.workloads.is_empty() && read == 0),
-        consumes: has(|workload| matches!(workload, Workload::Consume(_)) || workload.transactional().is_some()),
-        stuck: evidence.stuck,
-        missing_marks: missing.iter().map(ToString::to_string).collect(),
-        faults_without_effect: evidence.without_effect,
-    };
-    requirements.extend(progress.requirements());
-    requirements.extend(achieved(scenario, &report.marks, &evidence.faults, &progress));
-    requirements.extend(judged.requirements);
-
-    report.violations = checks.iter().flat_map(|check| check.violations.clone()).collect();
-    report.checks = checks
-        .iter()
-        .map(|check| CheckLine { turned_off: turned_off(check, scenario, behavior, &evidence.context), ..check.into() })
-        .collect();
-    if cluster_failed {
+    report.marks = run.marks;
+    report.violations = run.checks.iter().flat_map(|check| check.violations.clone()).collect();
+    let line =
+        |check: &CheckResult| CheckLine { turned_off: turned_off(check, scenario, behavior, &context), ..check.into() };
+    report.checks = run.checks.iter().map(line).collect();
+    if run.cluster_failed {
         let is_intended = scenario.tags.iter().any(|tag| tag == "fails-on-purpose");
         let similar = if behavior.has_planted_bugs { &report.violations[..] } else { &[] };
         report.known = planted_bugs::known(options.bug, is_intended, similar);
     }
 
-    // The timeline has all that a later build needs to show the run.
-    let clients = client_results(&history, &evidence.context, evidence.shared.refusals());
-    let traffic = evidence.shared.sample().map(|sample| std::mem::take(&mut sample.lock().traffic)).unwrap_or_default();
-    let mut view = evidence.shared.take_view();
-    let mut facts = std::mem::take(&mut view.facts);
-    facts.racks = scenery(scenario).racks;
-    facts.has_limited_bandwidth = scenario.network.bandwidth.is_some();
-    if !evidence.context.is_from_wire {
-        facts.request_timeouts = scenario.workloads.iter().filter_map(request_timeout).collect();
-        facts.tcp_timeout = Some(crate::phases::boot::world_config(scenario, behavior).network.give_up);
-    }
-    facts.retention.extend(
-        view.names.iter().filter_map(|(id, name)| Some((*id, crate::partition_rules::retention(scenario, name)?))),
-    );
+    let clients = client_results(&run.history, &context, shared.refusals());
+    let traffic = shared.sample().map(|sample| std::mem::take(&mut sample.lock().traffic)).unwrap_or_default();
+    let mut view = shared.take_view();
+    let mut facts = take_facts(&mut view, scenario, behavior, &context);
     let layout = Layout::of(&view, scenario.cluster.node_ids());
-    let of_nodes = tolerated.into_iter().chain(unseen).chain(without_upgrade(scenario)).collect();
     report.timeline = Timeline {
         coordinated: view.coordinated(),
         node_errors: view.errors.into_values().collect(),
@@ -143,72 +54,66 @@ pub(crate) fn judge(
         observed_dropped: view.observed.dropped,
         resolution: view.observed.resolution,
         processes: view.processes,
-        history,
+        history: run.history,
         client_delays: facts.clients.take_delays(),
-        faults: evidence.faults,
-        in_sync: evidence.in_sync.map(since_start),
-        boot_failed: evidence.boot_failed,
+        faults,
+        in_sync: in_sync.map(since_start),
+        boot_failed,
         clients,
-        nodes: evidence.context.nodes.clone(),
-        context: evidence.context,
+        nodes: context.nodes.clone(),
+        context,
         topics: view.names,
-        application: [lines, remarks, of_nodes].concat(),
-        caveats,
-        met_work: None,
-        guests: None,
-        downtimes: evidence.shared.mailbox(|mailbox| std::mem::take(&mut mailbox.downtimes)),
-        kafka: None,
-        former_min_isr: evidence.shared.settings(|settings| std::mem::take(&mut settings.former_min_isr)),
+        application: run.remarks.into_iter().chain(without_upgrade(scenario)).collect(),
+        caveats: run.caveats,
+        downtimes: shared.mailbox(|mailbox| std::mem::take(&mut mailbox.downtimes)),
+        former_min_isr: shared.settings(|settings| std::mem::take(&mut settings.former_min_isr)),
         voters: scenario.cluster.controller_ids().collect(),
         traffic,
         scenery: scenery(scenario),
-        remarks: Vec::new(),
-        assumptions: Vec::new(),
-        requirements,
-        gaps: Vec::new(),
-        slow: checks.iter().filter_map(slow).collect(),
-        last_waits: Vec::new(),
-        account: None,
+        requirements: run.requirements,
+        slow: run.checks.iter().filter_map(slow).collect(),
+        ..Timeline::default()
     };
     report.conclude();
     report.signals = view.signals.finish(scenario, report);
     software.add_logs(report);
-    let mut account = Account::new(&report.timeline, &facts, &harmed, entries);
-    judged.uncounted.into_iter().for_each(|kind| account.mark_unmeasured(kind));
-    account.retain_cures(&|entry, cure| crate::fixes::settings(cure, entry, scenario).is_some());
-    account.short_timers = super::assumptions::short_timers(scenario, &account);
-    for assumption in super::assumptions::of(scenario, &account).into_iter().chain(assumed) {
+
+    let mut account = Account::new(&report.timeline, &facts, &run.harmed, run.application_impact);
+    run.unmeasured.into_iter().for_each(|kind| account.mark_unmeasured(kind));
+    account.retain_cures(&|entry, cure| fixes::settings(cure, entry, scenario).is_some());
+    account.short_timers = assumptions::short_timers(scenario, &account);
+    for assumption in assumptions::of(scenario, &account).into_iter().chain(run.assumptions) {
         report.timeline.assume(assumption);
     }
     report.timeline.account = Some(account);
 
     // Each of these explanations is more specific than the one before it.
-    if let Some(known) = known_without_bug(report).filter(|_| cluster_failed && options.bug.is_none()) {
-        report.known = known;
+    if options.bug.is_none() {
+        if run.cluster_failed
+            && let Some(known) = known_without_bug(report)
+        {
+            report.known = known;
+        }
+        if let Some(limit) = reports::known_limit(report) {
+            report.known = format!("The hanging transaction is known. {limit}");
+        }
     }
-    if let Some(limit) = reports::known_limit(report).filter(|_| options.bug.is_none()) {
-        report.known = format!("The hanging transaction is known. {limit}");
-    }
-    software.name_known_bugs(report, &evidence.shared.signs(), &layout);
-    super::limits::judge(report, &scenario.expect.at_most);
+    software.name_known_bugs(report, &shared.signs(), &layout);
 }
 
-/// The required faults that had an effect, and the expected marks that were reached. `progress` has the others.
-fn achieved(
-    scenario: &Scenario,
-    marks: &BTreeMap<String, u64>,
-    faults: &[reports::FaultLine],
-    progress: &Progress,
-) -> Requirements {
-    let mut all = Requirements::default();
-    let required = faults.iter().filter(|fault| fault.required).count() as u64;
-    if required > 0 && progress.faults_without_effect.is_empty() && progress.stuck.is_none() {
-        all.add(RequirementKind::Fault.held("required-faults", required));
+/// Takes the facts that explain the client impact out of the view, and adds the scenario's settings to them.
+fn take_facts(view: &mut View, scenario: &Scenario, behavior: &Behavior, context: &Context) -> Facts {
+    let mut facts = std::mem::take(&mut view.facts);
+    facts.racks = scenery(scenario).racks;
+    facts.has_limited_bandwidth = scenario.network.bandwidth.is_some();
+    if !context.is_from_wire {
+        facts.request_timeouts = scenario.workloads.iter().filter_map(request_timeout).collect();
+        facts.tcp_timeout = Some(boot::world_config(scenario, behavior).network.give_up);
     }
-    for mark in scenario.expect.marks.iter().map(ToString::to_string) {
-        all.extend(marks.get(&mark).map(|count| RequirementKind::Coverage.held(&mark, *count)));
-    }
-    all
+    let retentions =
+        view.names.iter().filter_map(|(id, name)| Some((*id, partition_rules::retention(scenario, name)?)));
+    facts.retention.extend(retentions);
+    facts
 }
 
 fn slow(check: &CheckResult) -> Option<reports::Slow> {
@@ -246,26 +151,6 @@ fn known_without_bug(report: &RunReport) -> Option<String> {
         .all(|one| reports::is_general(&one.check) && one.check != "no-panic" && reports::group_of(one).is_none());
     (is_stuck && report.account().worst(Kind::FullDisks).is_some())
         .then(|| "Yes, a cluster stops working when its disks are full.".to_owned())
-}
-
-/// Takes the history that is judged, and names its sessions. Also returns what that history lacks.
-fn history(evidence: &mut Evidence, end: SimTime) -> (History, Details, Vec<String>) {
-    let Some(mut wire) = evidence.recorder.wire(std::mem::take) else {
-        let history = evidence.recorder.take();
-        evidence.context.sessions = evidence.recorder.names(&history);
-        return (history, Details::default(), Vec::new());
-    };
-    let hosts = evidence.shared.mailbox(|mailbox| match &mailbox.instances[..] {
-        [only] if only.service.is_none() => Vec::new(),
-        all => all.iter().map(|instance| instance.name.clone()).collect(),
-    });
-    evidence.context.outside_members = wire.take_members(&hosts);
-
-    let finished =
-        evidence.shared.view(|view| wire.finish(&view.names, |id| view.topic_id(&view.names[&id]) == Some(id), end));
-    (evidence.context.sessions, evidence.context.is_from_wire) = (finished.sessions, true);
-    let remark = |name| format!("What clients saw of {name} is not checked, because several topics had that name.");
-    (finished.history, finished.details, finished.ambiguous.into_iter().map(remark).collect())
 }
 
 /// Why a check could not fail in this run; `None` if it was on.
@@ -358,33 +243,6 @@ fn client_results(history: &History, context: &Context, errors: BTreeMap<&'stati
     });
     results.groups = checker::group_gaps(history, context);
     results
-}
-
-/// A panic in a node is a crash of that node and a violation.
-fn no_panic(panics: &[NodePanic]) -> CheckResult {
-    let mut check = CheckResult::new("no-panic");
-    check.opportunity(1);
-    for panic in panics {
-        let at = moment(panic.at);
-        check.violate(
-            "A node does not panic.",
-            cite::proof(|| {
-                cite::with(|facts| facts.code_location = Some(panic.location.clone()));
-                vec![
-                    format!(
-                        "{} panicked in its process {} at {}: {}",
-                        cite::node(panic.name.clone()),
-                        panic.incarnation,
-                        reports::text::moment(since_start(at)),
-                        cite::quote(&panic.message)
-                    ),
-                    format!("at {}", panic.location),
-                ]
-            }),
-            Some(at.0),
-        );
-    }
-    check
 }
 
 #[cfg(test)]

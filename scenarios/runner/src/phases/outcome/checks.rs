@@ -1,0 +1,219 @@
+//! Runs the checks that need the whole run, and collects the requirements of its verdict.
+
+use crate::cluster::derived;
+use crate::history::moment;
+use crate::history::wire::Details;
+use crate::phases::clients::{Clients, Judged, Seen};
+use crate::phases::evidence::Evidence;
+use crate::phases::judge_failures;
+use crate::phases::options::Options;
+use checker::{CheckOutcome, CheckResult, Harmed, History, Progress, RequirementKind, Requirements, SimTime, cite};
+use reports::Assumption;
+use reports::account::{Entry, Kind};
+use scenarios_file::{EventKind, NamedMark, Scenario, Workload};
+use sim::NodePanic;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The operations of all clients in a run.
+pub(super) struct ClientHistory {
+    pub(super) history: History,
+    details: Details,
+    /// Sentences about the topics that the history leaves out.
+    omissions: Vec<String>,
+}
+
+/// The results of all checks of a run.
+pub(super) struct CheckedRun {
+    pub(super) history: History,
+    /// Sorted by id.
+    pub(super) checks: Vec<CheckResult>,
+    pub(super) requirements: Requirements,
+    /// Whether a check of the cluster found a violation. The checks of an application do not count.
+    pub(super) cluster_failed: bool,
+    /// How often the run reached each coverage point.
+    pub(super) marks: BTreeMap<String, u64>,
+    /// The records that the checks of the history found lost, duplicated or otherwise harmed.
+    pub(super) harmed: Vec<Harmed>,
+    /// The client impact that the checks of an application found.
+    pub(super) application_impact: Vec<Entry>,
+    /// The kinds of impact that the application can cause, and that no check has counted.
+    pub(super) unmeasured: Vec<Kind>,
+    /// Sentences about the application, and about what was tolerated or could not be checked.
+    pub(super) remarks: Vec<String>,
+    /// See [`reports::Timeline::caveats`].
+    pub(super) caveats: Vec<String>,
+    pub(super) assumptions: Vec<Assumption>,
+}
+
+/// Takes the history out of the evidence, and adds the names of its sessions to the checker's context.
+pub(super) fn take_history(evidence: &mut Evidence, end: SimTime) -> ClientHistory {
+    let Some(mut wire) = evidence.recorder.wire(std::mem::take) else {
+        let history = evidence.recorder.take();
+        evidence.context.sessions = evidence.recorder.names(&history);
+        return ClientHistory { history, details: Details::default(), omissions: Vec::new() };
+    };
+    let hosts = evidence.shared.mailbox(|mailbox| match &mailbox.instances[..] {
+        [only] if only.service.is_none() => Vec::new(),
+        all => all.iter().map(|instance| instance.name.clone()).collect(),
+    });
+    evidence.context.outside_members = wire.take_members(&hosts);
+
+    let finished =
+        evidence.shared.view(|view| wire.finish(&view.names, |id| view.topic_id(&view.names[&id]) == Some(id), end));
+    evidence.context.sessions = finished.sessions;
+    evidence.context.is_from_wire = true;
+    let omission = |name| format!("What clients saw of {name} is not checked, because several topics had that name.");
+    let omissions = finished.ambiguous.into_iter().map(omission).collect();
+    ClientHistory { history: finished.history, details: finished.details, omissions }
+}
+
+/// Checks the cluster first, then the clients, and then whether the run did what its scenario is about.
+pub(super) fn check_run(
+    scenario: &Scenario,
+    options: &Options,
+    clients: &dyn Clients,
+    evidence: &mut Evidence,
+    ClientHistory { history, details, omissions }: ClientHistory,
+    panics: &[NodePanic],
+) -> CheckedRun {
+    let mut checks = std::mem::take(&mut evidence.checks);
+    let (of_history, harmed) = checker::check_history_and_count(&history, &evidence.context);
+    checks.extend(of_history);
+    clear_unreliable(&mut checks, evidence);
+    checks.push(no_panic(panics));
+    let failures = evidence.shared.take_failures();
+    let logs_failures = evidence.shared.behavior().logs_failures;
+    let (of_failures, tolerated) = judge_failures(&failures, &evidence.faults, logs_failures);
+    checks.extend(of_failures);
+
+    // Clients are not blamed for what a broken cluster did to them.
+    let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
+    let seen = Seen { history: &history, details: &details, ctx: &evidence.context };
+    let of_clients: Judged = clients.judge(&seen, cluster_failed);
+    checks.extend(of_clients.checks);
+    let (of_threads, about_agent) = evidence.shared.threads(|threads| (threads.check(), threads.assumptions()));
+    checks.extend(of_threads);
+
+    let mut requirements = Requirements::default();
+    if let Some(cut) = evidence.cut {
+        cut.mark(&mut checks);
+        requirements.add(RequirementKind::Runs.missing(checker::WORK_LIMIT, &cut.reason()));
+    }
+    let incomplete = |gap: &String| RequirementKind::Application.missing(checker::COMPLETE_RUN, gap);
+    requirements.extend(of_clients.gaps.iter().map(incomplete));
+    checks.sort_by(|a, b| a.id.cmp(&b.id));
+
+    // A run without a violation passes only if it did what its scenario is about.
+    let mut marks: BTreeMap<String, u64> =
+        evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).collect());
+    marks.extend(of_clients.marks);
+    let (missing, unobservable) = missing_marks(scenario, &marks, evidence);
+    let progress = progress(scenario, options, evidence, missing);
+    requirements.extend(progress.requirements());
+    requirements.extend(achieved(scenario, &marks, &evidence.faults, &progress));
+    requirements.extend(of_clients.requirements);
+
+    CheckedRun {
+        history,
+        checks,
+        requirements,
+        cluster_failed,
+        marks,
+        harmed,
+        application_impact: of_clients.entries,
+        unmeasured: of_clients.uncounted,
+        remarks: [of_clients.lines, omissions, tolerated, unobservable].concat(),
+        caveats: of_clients.caveats,
+        assumptions: of_clients.assumptions.into_iter().chain(about_agent).collect(),
+    }
+}
+
+/// Discards the results of the checks that the broker's software turns off, or whose facts are incomplete.
+fn clear_unreliable(checks: &mut [CheckResult], evidence: &Evidence) {
+    // Without all facts, a finding may be a legal loss that the checker has missed. The quorum has no legal losses.
+    let lacks_facts = evidence.shared.unreadable().is_some();
+    let is_of_quorum =
+        |id: &str| id != "metadata-answers" && (id.starts_with("quorum-") || id.starts_with("metadata-"));
+    for check in checks {
+        if evidence.shared.behavior().turns_off(&check.id).is_some() || (lacks_facts && !is_of_quorum(&check.id)) {
+            *check = CheckResult::new(&check.id);
+        }
+    }
+}
+
+/// The expected coverage points that the run missed, and a sentence for each point that cannot be observed.
+fn missing_marks(
+    scenario: &Scenario,
+    marks: &BTreeMap<String, u64>,
+    evidence: &Evidence,
+) -> (Vec<String>, Vec<String>) {
+    let reports_facts = evidence.shared.behavior().reports_facts();
+    let absent = scenario.expect.marks.iter().filter(|mark| !marks.contains_key(&mark.to_string()));
+    let (missing, unobservable): (Vec<&NamedMark>, _) =
+        absent.partition(|mark| reports_facts || derived::is_seen(EventKind::Mark(mark.0)));
+    let sentence = |mark| format!("No file or message shows whether the run reached the coverage point {mark}.");
+    (missing.iter().map(ToString::to_string).collect(), unobservable.iter().map(sentence).collect())
+}
+
+/// What the clients and the faults achieved, and what the scenario expects of them.
+fn progress(scenario: &Scenario, options: &Options, evidence: &Evidence, missing_marks: Vec<String>) -> Progress {
+    let (acked, read) = evidence.recorder.counts();
+    let has = |kind: fn(&Workload) -> bool| scenario.workloads.iter().any(kind);
+    Progress {
+        acked,
+        read,
+        // A custom workload may only produce or only consume.
+        produces: has(|workload| matches!(workload, Workload::Produce(_)) || workload.transactional().is_some())
+            || (!options.workloads.is_empty() && read == 0),
+        consumes: has(|workload| matches!(workload, Workload::Consume(_)) || workload.transactional().is_some()),
+        stuck: evidence.stuck.clone(),
+        missing_marks,
+        faults_without_effect: evidence.without_effect.clone(),
+    }
+}
+
+/// The required faults that had an effect, and the expected marks that were reached. `progress` has the others.
+fn achieved(
+    scenario: &Scenario,
+    marks: &BTreeMap<String, u64>,
+    faults: &[reports::FaultLine],
+    progress: &Progress,
+) -> Requirements {
+    let mut all = Requirements::default();
+    let required = faults.iter().filter(|fault| fault.required).count() as u64;
+    if required > 0 && progress.faults_without_effect.is_empty() && progress.stuck.is_none() {
+        all.add(RequirementKind::Fault.held("required-faults", required));
+    }
+    for mark in scenario.expect.marks.iter().map(ToString::to_string) {
+        all.extend(marks.get(&mark).map(|count| RequirementKind::Coverage.held(&mark, *count)));
+    }
+    all
+}
+
+/// A panic in a node is a crash of that node and a violation.
+fn no_panic(panics: &[NodePanic]) -> CheckResult {
+    let mut check = CheckResult::new("no-panic");
+    check.opportunity(1);
+    for panic in panics {
+        let at = moment(panic.at);
+        check.violate(
+            "A node does not panic.",
+            cite::proof(|| {
+                cite::with(|facts| facts.code_location = Some(panic.location.clone()));
+                vec![
+                    format!(
+                        "{} panicked in its process {} at {}: {}",
+                        cite::node(panic.name.clone()),
+                        panic.incarnation,
+                        reports::text::moment(Duration::from_nanos(at.0)),
+                        cite::quote(&panic.message)
+                    ),
+                    format!("at {}", panic.location),
+                ]
+            }),
+            Some(at.0),
+        );
+    }
+    check
+}
