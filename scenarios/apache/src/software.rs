@@ -10,12 +10,11 @@ use scenarios_file::Scenario;
 use scenarios_host::machine::Machine;
 use scenarios_runner::cluster::derived::{self, Signs};
 use scenarios_runner::cluster::{Behavior, Layout, NodeSoftware, NodeStart};
-use scenarios_runner::logs;
 use scenarios_runner::observers::node_failures::Failure;
 use scenarios_runner::phases::NOT_REPEATABLE;
 use scenarios_runner::time_limits::millis;
 use sim_guest::SharedFolder;
-use std::path::Path;
+use std::fs::File;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -59,8 +58,8 @@ pub struct ApacheNodes {
 }
 
 impl ApacheNodes {
-    /// The log of all nodes grows in `folder`.
-    pub fn new(kafka: Apache, folder: Option<&Path>, machine: Machine) -> Self {
+    /// The nodes append their logs to `log`.
+    pub fn new(kafka: Apache, log: Option<File>, machine: Machine) -> Self {
         for version in kafka.versions() {
             version.mount(&machine);
             super::warm::include_files(&version, &machine);
@@ -95,8 +94,7 @@ impl ApacheNodes {
             has_planted_bugs: false,
             has_known_bugs: true,
         };
-        let file = folder.and_then(|folder| logs::create(&folder.join(logs::KAFKA_LOG)));
-        let output = Arc::new(Mutex::new(Output { file, ..Output::default() }));
+        let output = Arc::new(Mutex::new(Output { file: log, ..Output::default() }));
         ApacheNodes { is_upgrade: false, kafka, behavior, machine, store: SharedFolder::new(STORE_FOLDER), output }
     }
 

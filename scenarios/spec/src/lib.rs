@@ -21,6 +21,7 @@ use scenarios_application::simulated::run;
 use scenarios_application::{Finished, Outside, Recording};
 use scenarios_file::{ClientKind, Scenario};
 use scenarios_host::machine::Machine;
+use scenarios_runner::logs;
 use scenarios_runner::phases::{Options, Workloads, run_with};
 use serde::{Deserialize, Serialize};
 use sim::trace::Checkpoint;
@@ -134,7 +135,13 @@ impl RunSpec {
         let RunSpec { ref scenario, seed, bug, until, from_wire, .. } = *self;
         let options = &Options { bug, until, from_wire, ..options.clone() };
         let machine = self.machine.fork();
-        let software = node_software(&scenario.cluster.software, options.guest_logs.as_deref(), machine.clone());
+        let log = match &options.guest_logs {
+            Some(folder) if scenario.cluster.software.apache.is_some() => {
+                logs::create(&folder.join(logs::KAFKA_LOG), &options.status.write_errors)
+            }
+            _ => None,
+        };
+        let software = node_software(&scenario.cluster.software, log, machine.clone());
 
         let mut finished = match &self.clients {
             ClientSpec::Workloads => run_with(scenario, seed, options, software, Arc::new(Workloads)).into(),

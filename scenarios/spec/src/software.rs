@@ -4,13 +4,13 @@ use scenarios_apache::{Apache, ApacheNodes};
 use scenarios_file::{Action, Scenario, Software};
 use scenarios_host::machine::Machine;
 use scenarios_runner::cluster::{NodeSoftware, OwnBroker};
-use std::path::Path;
+use std::fs::File;
 use std::sync::Arc;
 
-/// The software for one run. Its logs grow in the folder `logs`, if it has any.
-pub fn node_software(choice: &Software, logs: Option<&Path>, machine: Machine) -> Arc<dyn NodeSoftware> {
+/// The software for one run. Apache Kafka appends the logs of its nodes to `log`.
+pub fn node_software(choice: &Software, log: Option<File>, machine: Machine) -> Arc<dyn NodeSoftware> {
     match Apache::of(choice) {
-        Some(kafka) => Arc::new(ApacheNodes::new(kafka, logs, machine)),
+        Some(kafka) => Arc::new(ApacheNodes::new(kafka, log, machine)),
         None => Arc::new(OwnBroker::new(choice.is_derived)),
     }
 }

@@ -49,8 +49,10 @@ pub fn run(
     application.descriptions().iter().filter(is_readable).for_each(|file| drop(machine.content(file)));
 
     let outside = Outside::of_guests(plan, application.clone());
-    outside.activity().output.file =
-        options.guest_logs.as_ref().and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG)));
+    outside.activity().output.file = options
+        .guest_logs
+        .as_ref()
+        .and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG), &options.status.write_errors));
     let (mut report, checkpoints) =
         scenarios_runner::phases::run_with(scenario, seed, options, software, outside.clone());
     let activity = std::mem::take(&mut *outside.activity());

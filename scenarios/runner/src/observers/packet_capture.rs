@@ -2,11 +2,12 @@
 //!
 //! The simulated network has connections, but no packets. Each write becomes one or more TCP segments, without a handshake.
 
+use crate::logs::WriteErrors;
 use broker_types::lean::LeanMap;
 use sim::{ConnectionId, HostId, Sent};
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The largest payload of a segment.
 const SEGMENT: usize = 60_000;
@@ -14,11 +15,13 @@ const SEGMENT: usize = 60_000;
 const FIRST_PORT: u64 = 20_000;
 
 pub(crate) struct Capture {
+    path: PathBuf,
     file: BufWriter<File>,
     /// How many bytes each side of a connection has sent: the one that opened it, then the other.
     sent: LeanMap<ConnectionId, [u64; 2]>,
     /// The first error. Nothing is written after it.
     failed: Option<io::Error>,
+    errors: WriteErrors,
 }
 
 /// The address of a host: 10.0.0.1 for the first.
@@ -28,7 +31,7 @@ pub(crate) fn address(host: HostId) -> [u8; 4] {
 }
 
 impl Capture {
-    pub(crate) fn create(path: &Path) -> io::Result<Self> {
+    pub(crate) fn create(path: &Path, errors: WriteErrors) -> io::Result<Self> {
         let mut file = BufWriter::new(File::create(path)?);
         // pcap 2.4 with nanoseconds; packets begin with their IP header.
         file.write_all(&0xa1b2_3c4d_u32.to_le_bytes())?;
@@ -36,7 +39,7 @@ impl Capture {
         file.write_all(&[0; 8])?;
         file.write_all(&u32::from(u16::MAX).to_le_bytes())?;
         file.write_all(&101_u32.to_le_bytes())?;
-        Ok(Capture { file, sent: LeanMap::new(), failed: None })
+        Ok(Capture { path: path.to_owned(), file, sent: LeanMap::new(), failed: None, errors })
     }
 
     pub(crate) fn add(&mut self, sent: &Sent<'_>) {
@@ -85,7 +88,7 @@ impl Drop for Capture {
     fn drop(&mut self) {
         let result = self.failed.take().map_or_else(|| self.file.flush(), Err);
         if let Err(error) = result {
-            eprintln!("trial: the capture file is incomplete: {error}");
+            self.errors.add(&self.path, error);
         }
     }
 }
@@ -97,9 +100,17 @@ mod tests {
     use sim::SimTime;
 
     #[test]
+    #[cfg(target_os = "linux")]
+    fn a_full_disk_is_reported_with_the_name_of_the_file() {
+        let errors = WriteErrors::default();
+        drop(Capture::create("/dev/full".as_ref(), errors.clone()).unwrap());
+        assert_eq!(errors.take(), ["cannot write /dev/full: No space left on device (os error 28)"]);
+    }
+
+    #[test]
     fn segments_continue_where_the_last_one_ended() {
         let path = tempfile::NamedTempFile::new().unwrap();
-        let mut capture = Capture::create(path.path()).unwrap();
+        let mut capture = Capture::create(path.path(), WriteErrors::default()).unwrap();
         let bytes = [Bytes::from(vec![7; SEGMENT]), Bytes::from_static(b"rest")];
         for by_initiator in [true, false, true] {
             let (from, to) = if by_initiator { (HostId(0), HostId(1)) } else { (HostId(1), HostId(0)) };

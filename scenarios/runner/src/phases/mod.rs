@@ -93,7 +93,10 @@ pub fn run_with(
         #[cfg(feature = "planted-bugs")]
         broker_types::planted::record_in(run_options.status.reached.clone());
         let _cpu = options::WorldCpu(run_options.status.clone());
-        let _logger = run_options.log.as_ref().and_then(|(filter, dir)| crate::logs::start(filter, dir, &world));
+        let _logger = run_options
+            .log
+            .as_ref()
+            .and_then(|(filter, dir)| crate::logs::start(filter, dir, &world, &run_options.status.write_errors));
         if let Some(time) = boot_time {
             world.sleep(START.since(world.now()).saturating_sub(time)).await;
         }

@@ -1,5 +1,6 @@
 //! What a caller can set for a run, and see of it while it runs.
 
+use crate::logs::WriteErrors;
 use crate::workloads::CustomClient;
 use broker_types::planted::{Bug, Reached};
 use std::path::PathBuf;
@@ -93,6 +94,8 @@ pub struct Status {
     pub reached: Arc<Reached>,
     /// The points of disks that steps have counted, once the run has ended.
     pub disk_points: AtomicU64,
+    /// The files of the run that could not be written.
+    pub write_errors: WriteErrors,
     world_cpu: std::sync::OnceLock<Duration>,
 }
 
@@ -114,6 +117,11 @@ impl Drop for WorldCpu {
 }
 
 impl Status {
+    /// Takes a message for each file that the run could not write.
+    pub fn take_write_errors(&self) -> Vec<String> {
+        self.write_errors.take()
+    }
+
     /// The CPU time of the world, once it has ended.
     pub fn world_cpu(&self) -> Duration {
         self.world_cpu.get().copied().unwrap_or_default()

@@ -200,7 +200,7 @@ impl<'a> Torture<'a> {
             self.wait("waiting for the groups", FINISH, |_| members.have_finished()).await;
         }
         for failure in self.scene.shared.client_failures() {
-            eprintln!("trial: {}: {failure}", reports::text::moment(Duration::from_nanos(failure.at.0)));
+            eprintln!("warning: {}: {failure}", reports::text::moment(Duration::from_nanos(failure.at.0)));
         }
         if self.scene.recorder.counts().0 == 0 {
             self.context.incomplete = Some("no record was acknowledged".to_owned());
@@ -275,7 +275,7 @@ impl<'a> Torture<'a> {
         let admin = self.client.admin();
         for topic in &self.scenario.topics {
             if let Err(error) = admin.delete_topic(&topic.name.as_str().into()).await {
-                eprintln!("trial: topic {} could not be deleted: {error}", topic.name);
+                eprintln!("warning: topic {} could not be deleted: {error}", topic.name);
             }
         }
         let groups: BTreeSet<String> = self.scenario.memberships().map(|(_, group)| group.group).collect();

@@ -99,10 +99,13 @@ pub(super) fn start_nodes(
         bootstrap: bootstrap(&scenario),
         connector: crate::cluster::config::security::connector(&scenario),
     };
-    let captured = options
-        .capture
-        .as_deref()
-        .map(|file| (file, Capture::create(file).map(|capture| cluster.watch_network(Some(capture)))));
+    let captured = options.capture.as_deref().map(|file| {
+        (
+            file,
+            Capture::create(file, options.status.write_errors.clone())
+                .map(|capture| cluster.watch_network(Some(capture))),
+        )
+    });
     let deriving = cluster.inbox.clone().map(|inbox| derived::watch(&cluster, inbox, &scenario.cluster));
     cluster.start_all();
 
@@ -115,7 +118,7 @@ pub(super) fn start_nodes(
         && let Err(error) =
             captured.and_then(|()| name_hosts(&cluster, file, clients.iter().chain(&instances).chain([&admin])))
     {
-        eprintln!("trial: {}: {error}", file.display());
+        options.status.write_errors.add(file, error);
     }
     if let Some(sample) = scene.shared.sample() {
         let traffic = &mut sample.lock().traffic;

@@ -37,7 +37,7 @@ pub(super) fn report(
     if let Some(file) = &options.events
         && let Err(error) = std::fs::write(file, events_text(&run.trace))
     {
-        eprintln!("trial: {}: {error}", file.display());
+        options.status.write_errors.add(file, error);
     }
     let mut report = empty(scenario, seed, options);
     (report.fingerprint, report.events) = (run.trace.fingerprint, run.trace.events);
@@ -65,7 +65,7 @@ pub(super) fn report(
     if let Some(file) = &options.history
         && let Err(error) = write_history(file, &evidence.context, &recorded.history)
     {
-        eprintln!("trial: {}: {error}", file.display());
+        options.status.write_errors.add(file, error);
     }
 
     let checked = checks::check_run(scenario, options, clients, &mut evidence, recorded, &run.panics);
