@@ -18,8 +18,6 @@ const RANGE: std::ops::Range<i64> = 946_684_800_000..4_102_444_800_000;
 pub struct Date {
     /// Since 1970.
     pub(crate) millis: i64,
-    /// Only for [`Date::OF_OLDER_RUNS`].
-    has_setup_a_day_before: bool,
 }
 
 /// Milliseconds since 1970, from a time of RFC 3339. Without a zone it is UTC, and without a time of day it is noon.
@@ -38,9 +36,6 @@ pub(crate) fn parse_time(text: &str) -> Option<i64> {
 }
 
 impl Date {
-    /// That of options up to version 2, which store none.
-    pub(crate) const OF_OLDER_RUNS: Date = Date { millis: NEW_YEAR + 10_000, has_setup_a_day_before: true };
-
     /// The date without `--date`. A sample of a real topic brings its own, or its records would seem to be from the future.
     pub fn default_for(feed: Option<&Feed>) -> Self {
         let newest = feed.and_then(Feed::newest_timestamp).filter(|millis| RANGE.contains(millis));
@@ -48,7 +43,7 @@ impl Date {
     }
 
     fn at(millis: i64) -> Self {
-        Date { millis: millis.max(millis - millis % DAY_MS + MARGIN_MS), has_setup_a_day_before: false }
+        Date { millis: millis.max(millis - millis % DAY_MS + MARGIN_MS) }
     }
 
     pub(crate) fn is_valid(self) -> bool {
@@ -58,11 +53,7 @@ impl Date {
     /// When setups begin that can take this long: in time, but not before midnight.
     pub(crate) fn of_setup(self, longest: Duration) -> i64 {
         let midnight = self.millis - self.millis % DAY_MS;
-        if self.has_setup_a_day_before {
-            midnight - DAY_MS
-        } else {
-            (midnight + MARGIN_MS).max(self.millis - longest.as_millis() as i64)
-        }
+        (midnight + MARGIN_MS).max(self.millis - longest.as_millis() as i64)
     }
 }
 
@@ -88,10 +79,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_setup_begins_on_the_day_of_its_run_unless_that_run_is_an_older_one() {
-        let dates = [Date::default_for(None), "2030-02-28T00:01".parse().unwrap(), Date::OF_OLDER_RUNS];
-        let setups = dates.map(|date| Date { millis: date.of_setup(Duration::from_secs(600)), ..date }.to_string());
-        assert_eq!(setups, ["2026-01-01T11:50:00Z", "2030-02-28T00:00:01Z", "2025-12-31T00:00:00Z"]);
+    fn a_setup_begins_on_the_day_of_its_run() {
+        let dates = [Date::default_for(None), "2030-02-28T00:01".parse().unwrap()];
+        let setups = dates.map(|date| Date { millis: date.of_setup(Duration::from_secs(600)) }.to_string());
+        assert_eq!(setups, ["2026-01-01T11:50:00Z", "2030-02-28T00:00:01Z"]);
         assert!(["2026-02-30", "1999-12-31", "tomorrow"].iter().all(|text| text.parse::<Date>().is_err()));
     }
 }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use std::borrow::Cow;
 use std::time::Duration;
 
-/// Recordings store these, so add variants only at the end.
+/// Recordings store the names of these variants, and older recordings their positions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Guarantee {
     AtLeastOnce,
@@ -20,6 +20,7 @@ pub enum Guarantee {
 
 /// `--feed` or `--copies`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Feed {
     pub input: String,
     /// A copy may be in any of these topics. Empty with `--feed`.
@@ -41,7 +42,7 @@ pub struct Feed {
     pub is_json: bool,
 }
 
-/// What a record can have besides the bytes of its key and its value.
+/// What a record can have besides the bytes of its key and its value. Recordings store these fields by position.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Details {
     /// `None` for [`Feed::input`].

@@ -1,11 +1,10 @@
 //! A command with its options.
 
 use super::Member;
-use crate::stored::old_formats;
-use crate::stored::recording::{seal, unseal};
-use crate::{Date, Goal, MAX_SIZE, MAX_TIME_LIMIT, add_defaults, extend_retention};
+use crate::stored::command_options::{CommandOptions, ContainerFlags};
+use crate::{Date, add_defaults, extend_retention};
 use broker_security::TestUser;
-use scenarios_file::{MAX_INSTANCES, Scenario};
+use scenarios_file::Scenario;
 use scenarios_program::secrets;
 use scenarios_program::shell::quote;
 use serde::{Deserialize, Serialize};
@@ -13,47 +12,9 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
-use std::time::Duration;
-
-/// The name of the [`CommandOptions`] in the folder of a run.
-pub const COMMAND_OPTIONS: &str = "guests.bin";
 
 /// The default folder of runs. Guests see it empty, because each run changes it.
 pub(crate) const RUNS: &str = "target/trial";
-
-const MAGIC: &[u8] = b"kafka-trial guests\n";
-const VERSION: u8 = 4;
-
-/// The options of a command, which the folder of a run keeps. They have no password.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct CommandOptions {
-    pub instances: u32,
-    pub topics: Vec<(String, u32)>,
-    pub goal: Goal,
-    /// For each instance.
-    pub restarts: u32,
-    /// In simulated time.
-    pub time_limit: Duration,
-    pub max_bytes: u64,
-    pub tls: bool,
-    pub users: Vec<String>,
-    /// The arguments that describe the copies.
-    pub copy_flags: Vec<String>,
-    /// `--system` or `--compose`, and `--check`. From a folder, they are only ever printed.
-    pub system: Option<String>,
-    pub check: Option<String>,
-    pub date: Date,
-    pub containers: ContainerFlags,
-}
-
-/// The flags about containers. From a folder, they are only ever printed.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct ContainerFlags {
-    /// The file of the system is that of `--compose`.
-    pub is_compose: bool,
-    pub images: Vec<String>,
-    pub services: Vec<String>,
-}
 
 /// What a Compose file describes besides its services.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -98,63 +59,11 @@ pub struct Application {
 }
 
 impl CommandOptions {
-    pub const TIME_LIMIT: Duration = Duration::from_secs(600);
-    pub const MAX_BYTES: u64 = 1 << 30;
-
     /// A replay does not need the line of the check, because the user types it again.
     #[must_use]
     pub fn without_secrets(&self) -> Self {
         let check = self.check.as_ref().map(|line| secrets::known().hide(line).into_owned());
         CommandOptions { check, ..self.clone() }
-    }
-
-    pub fn encode(&self) -> Vec<u8> {
-        seal(MAGIC, VERSION, self)
-    }
-
-    /// # Errors
-    /// Why the bytes are not such a file.
-    pub fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let (version, content) = unseal(MAGIC, VERSION, "the options of a command", bytes)?;
-        let is_valid = |options: &CommandOptions| {
-            (1..=MAX_INSTANCES).contains(&options.instances)
-                && options.time_limit <= MAX_TIME_LIMIT
-                && options.max_bytes <= MAX_SIZE
-                && options.goal.is_valid()
-                && options.date.is_valid()
-        };
-        let options =
-            if version < VERSION { Self::of_older(version, content) } else { postcard::from_bytes(content).ok() };
-        options.filter(is_valid).ok_or_else(|| "it is damaged".to_owned())
-    }
-
-    fn of_older(version: u8, content: &[u8]) -> Option<Self> {
-        let ((instances, topics), rest) = postcard::take_from_bytes(content).ok()?;
-        let (goal, rest) = match version {
-            1 | 2 => old_formats::take_goal(rest, version == 1)?,
-            _ => old_formats::take_detailed_goal(rest)?,
-        };
-        let ((restarts, time_limit, max_bytes, tls, users, copy_flags), rest) = postcard::take_from_bytes(rest).ok()?;
-        let ((system, check), date) = match version {
-            1 => ((None, None), Date::OF_OLDER_RUNS),
-            2 => (postcard::from_bytes(rest).ok()?, Date::OF_OLDER_RUNS),
-            _ => postcard::from_bytes(rest).ok()?,
-        };
-        Some(CommandOptions {
-            instances,
-            topics,
-            goal,
-            restarts,
-            time_limit,
-            max_bytes,
-            tls,
-            users,
-            copy_flags,
-            system,
-            check,
-            date,
-            containers: ContainerFlags::default(),
-        })
     }
 
     /// The end of a line for a shell, with all that no folder supplies: ` --user ann:PASSWORD -- python billing.py`.

@@ -18,8 +18,9 @@ mod system;
 
 pub use crate::services::member::{Member, Role};
 pub(crate) use crate::services::member::{READY_TIME, WARMING_UP, in_shell};
+pub use crate::stored::command_options::{COMMAND_OPTIONS, CommandOptions, ContainerFlags};
 use application::RUNS;
-pub use application::{Application, COMMAND_OPTIONS, CommandOptions, Compose, ContainerFlags};
+pub use application::{Application, Compose};
 pub use compose::read_compose;
 pub(crate) use environment::AGENT;
 pub use environment::read_disk;

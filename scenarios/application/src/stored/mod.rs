@@ -1,4 +1,6 @@
 //! The formats in which run folders store an application's run, with the readers of their older versions.
 
-pub(crate) mod old_formats;
+pub(crate) mod command_options;
+mod envelope;
+mod old_formats;
 pub(crate) mod recording;

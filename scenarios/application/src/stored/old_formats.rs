@@ -1,13 +1,18 @@
-//! The parts of recordings up to version 4, and of options up to version 3, that later versions store differently.
+//! The goals in recordings up to version 5, and in options up to version 4, which store their fields by position.
+//!
+//! Each `take_` function reads one form of a goal, and returns it with the bytes after it.
 
 use crate::input::last_values::Reference;
-use crate::{Feed, Goal, Guarantee};
+use crate::{Details, Feed, Goal, Guarantee};
 use bytes::Bytes;
 use serde::Deserialize;
 use std::time::Duration;
 
+/// The date of all runs whose options store none: ten seconds into 2026.
+pub(super) const FIXED_DATE_MS: i64 = 1_767_225_610_000;
+
 #[derive(Deserialize)]
-pub(crate) struct Copies {
+pub(super) struct Copies {
     input: String,
     output: String,
     guarantee: Guarantee,
@@ -15,13 +20,13 @@ pub(crate) struct Copies {
 }
 
 #[derive(Default, Deserialize)]
-pub(crate) struct Extras {
+pub(super) struct Extras {
     null_marker: Option<Bytes>,
     has_aborted: bool,
     quiet_time: Option<Duration>,
 }
 
-pub(crate) fn goal(stored: Option<(Copies, Extras)>) -> Goal {
+pub(super) fn goal(stored: Option<(Copies, Extras)>) -> Goal {
     let Some((Copies { input, output, guarantee, records }, Extras { null_marker, has_aborted, quiet_time })) = stored
     else {
         return Goal::default();
@@ -40,7 +45,7 @@ pub(crate) fn goal(stored: Option<(Copies, Extras)>) -> Goal {
 
 /// A goal whose records have only keys and values.
 #[derive(Deserialize)]
-pub(crate) struct PlainGoal {
+struct PlainGoal {
     feed: Option<PlainFeed>,
     quiet_time: Option<Duration>,
     has_check: bool,
@@ -59,29 +64,45 @@ struct PlainFeed {
     interval: Option<Duration>,
 }
 
+impl From<PlainFeed> for Feed {
+    fn from(PlainFeed { input, outputs, guarantee, records, null_marker, has_aborted, interval }: PlainFeed) -> Self {
+        Feed { input, outputs, guarantee, records, null_marker, has_aborted, interval, ..Feed::default() }
+    }
+}
+
 impl From<PlainGoal> for Goal {
     fn from(PlainGoal { feed, quiet_time, has_check, reference, late_start }: PlainGoal) -> Self {
-        let feed = feed.map(|PlainFeed { input, outputs, guarantee, records, null_marker, has_aborted, interval }| {
-            Feed { input, outputs, guarantee, records, null_marker, has_aborted, interval, ..Feed::default() }
-        });
-        Goal { feed, quiet_time, has_check, reference, late_start, ..Goal::default() }
+        Goal { feed: feed.map(Feed::from), quiet_time, has_check, reference, late_start, ..Goal::default() }
     }
 }
 
-/// Reads a goal in the form that it had before [`PlainGoal`], or else in that form. Returns it with the bytes after it.
-pub(crate) fn take_goal(content: &[u8], has_only_copies: bool) -> Option<(Goal, &[u8])> {
-    if has_only_copies {
-        postcard::take_from_bytes(content).ok().map(|(copies, rest)| (goal(copies), rest))
-    } else {
-        postcard::take_from_bytes::<PlainGoal>(content).ok().map(|(plain, rest)| (plain.into(), rest))
-    }
+/// The goal of options of version 1.
+pub(super) fn take_copies(content: &[u8]) -> Option<(Goal, &[u8])> {
+    postcard::take_from_bytes(content).ok().map(|(copies, rest)| (goal(copies), rest))
 }
 
-/// Reads a goal whose records have details, but which lacks `changes_values`. Returns it with the bytes after it.
-pub(crate) fn take_detailed_goal(content: &[u8]) -> Option<(Goal, &[u8])> {
+/// The goal of recordings of version 3, and of options of version 2.
+pub(super) fn take_plain_goal(content: &[u8]) -> Option<(Goal, &[u8])> {
+    postcard::take_from_bytes::<PlainGoal>(content).ok().map(|(plain, rest)| (plain.into(), rest))
+}
+
+/// The goal of recordings of version 4, and of options of version 3. Its records have details.
+pub(super) fn take_detailed_goal(content: &[u8]) -> Option<(Goal, &[u8])> {
     let ((feed, quiet_time, has_check, reference, late_start, groups_without_commits), rest) =
         postcard::take_from_bytes(content).ok()?;
-    let goal =
-        Goal { feed, quiet_time, has_check, reference, late_start, groups_without_commits, changes_values: false };
+    let feed = Option::map(feed, |(plain, burst, details, is_json): (PlainFeed, _, Vec<Details>, _)| Feed {
+        burst,
+        details,
+        is_json,
+        ..plain.into()
+    });
+    let goal = Goal { feed, quiet_time, has_check, reference, late_start, groups_without_commits, ..Goal::default() };
     Some((goal, rest))
+}
+
+/// The goal of recordings of version 5, and of options of version 4. It ends with `changes_values`.
+pub(super) fn take_full_goal(content: &[u8]) -> Option<(Goal, &[u8])> {
+    let (goal, rest) = take_detailed_goal(content)?;
+    let (changes_values, rest) = postcard::take_from_bytes(rest).ok()?;
+    Some((Goal { changes_values, ..goal }, rest))
 }

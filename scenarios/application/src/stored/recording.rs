@@ -1,11 +1,11 @@
 //! The file with which `trial replay` repeats a run with outside clients.
 //!
-//! It has [`MAGIC`], a version byte, a [`Recording`] in the format of postcard, and an XXH3 of all that in eight bytes.
+//! Its header is a [`ClientSetup`]. Its body contains the [`GoalData`], the inputs and the last tick.
 
+use super::envelope::{self, Format, GoalData, damaged};
 use super::old_formats;
 use crate::{Goal, Input};
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::xxh3_64;
 
 /// Its name in the folder of a run.
 pub const RECORDING: &str = "outside.bin";
@@ -13,11 +13,11 @@ pub const RECORDING: &str = "outside.bin";
 /// The highest value of `--max-size`.
 pub const MAX_SIZE: u64 = 16 << 30;
 
-const MAGIC: &[u8] = b"kafka-trial outside\n";
-const VERSION: u8 = 5;
+const FORMAT: Format = Format { name: "a recording of `trial serve`", magic: b"kafka-trial outside\n", version: 6 };
 
 /// What decides a run with outside clients, besides its scenario, its seed and its inputs.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ClientSetup {
     /// The real port of each broker.
     pub(crate) ports: Vec<u16>,
@@ -31,7 +31,7 @@ pub struct ClientSetup {
     pub goal: Goal,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Recording {
     pub plan: ClientSetup,
     /// Each with its tick.
@@ -41,25 +41,32 @@ pub struct Recording {
 
 impl Recording {
     pub fn encode(&self) -> Vec<u8> {
-        seal(MAGIC, VERSION, self)
+        let mut header = self.plan.clone();
+        let data = GoalData::take(&mut header.goal);
+        FORMAT.seal(&header, &(data, &self.inputs, self.last_tick))
     }
 
     /// # Errors
     /// Why the bytes are not a recording.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let (version, content) = unseal(MAGIC, VERSION, "a recording of `trial serve`", bytes)?;
-        let recording =
-            if version < VERSION { Self::of_older(version, content) } else { postcard::from_bytes(content).ok() };
+        let recording = match FORMAT.unseal(bytes)? {
+            (version @ 1..=5, content) => Self::of_old_version(version, content),
+            (_, content) => envelope::split(content).map(|(plan, (data, inputs, last_tick)): (ClientSetup, _)| {
+                let plan = ClientSetup { goal: GoalData::restore(data, plan.goal), ..plan };
+                Recording { plan, inputs, last_tick }
+            }),
+        };
         recording.filter(|recording| recording.plan.goal.is_valid()).ok_or_else(damaged)
     }
 
-    fn of_older(version: u8, content: &[u8]) -> Option<Self> {
+    /// Reads versions 1 to 5, which store all fields by position.
+    fn of_old_version(version: u8, content: &[u8]) -> Option<Self> {
         let ((ports, wall_ms, has_command, restarts, max_bytes), rest) = postcard::take_from_bytes(content).ok()?;
         let (goal, inputs, last_tick) = if version >= 3 {
-            let (goal, rest) = if version == 3 {
-                old_formats::take_goal(rest, false)?
-            } else {
-                old_formats::take_detailed_goal(rest)?
+            let (goal, rest) = match version {
+                3 => old_formats::take_plain_goal(rest)?,
+                4 => old_formats::take_detailed_goal(rest)?,
+                _ => old_formats::take_full_goal(rest)?,
             };
             postcard::from_bytes(rest).ok().map(|(inputs, last_tick)| (goal, inputs, last_tick))?
         } else {
@@ -72,44 +79,54 @@ impl Recording {
     }
 }
 
-fn damaged() -> String {
-    "it is damaged or cut off".to_owned()
-}
-
-/// Writes a value between its header and its checksum.
-pub(crate) fn seal(magic: &[u8], version: u8, value: &impl Serialize) -> Vec<u8> {
-    let mut bytes = postcard::to_extend(value, [magic, &[version]].concat()).expect("a vector grows");
-    bytes.extend(xxh3_64(&bytes).to_le_bytes());
-    bytes
-}
-
-/// Checks the header and the checksum, and returns the version and the bytes of the value. `what` names the format.
-pub(crate) fn unseal<'a>(magic: &[u8], latest: u8, what: &str, bytes: &'a [u8]) -> Result<(u8, &'a [u8]), String> {
-    let version = *bytes.strip_prefix(magic).ok_or_else(|| format!("it is not {what}"))?.first().ok_or_else(damaged)?;
-    if !(1..=latest).contains(&version) {
-        return Err(format!("it has version {version}, but this build reads versions 1 to {latest}"));
-    }
-    let (content, sum) = bytes.split_last_chunk().ok_or_else(damaged)?;
-    let content = content.get(magic.len() + 1..).filter(|_| xxh3_64(content) == u64::from_le_bytes(*sum));
-    Ok((version, content.ok_or_else(damaged)?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::stored::envelope::tests::{full_goal, positional, sealed_as};
+    use serde_json::json;
+
+    fn recording() -> Recording {
+        let goal = full_goal();
+        let plan = ClientSetup { ports: vec![9092], wall_ms: 7, has_command: true, restarts: 1, max_bytes: 99, goal };
+        Recording { plan, inputs: vec![(3, Input::Frame(1, "abc".into()))], last_tick: 5 }
+    }
 
     #[test]
     fn a_recording_reads_back_and_any_damage_is_found() {
-        let feed = crate::Feed { records: crate::generated_records(1), ..Default::default() };
-        let goal = Goal { feed: Some(feed), has_check: true, ..Goal::default() };
-        let plan = ClientSetup { ports: vec![9092], wall_ms: 7, has_command: true, restarts: 0, max_bytes: 99, goal };
-        let recording = Recording { plan, inputs: vec![(3, Input::Frame(1, "abc".into()))], last_tick: 5 };
-        let bytes = recording.encode();
-        assert_eq!(Recording::decode(&bytes), Ok(recording));
+        let bytes = recording().encode();
+        assert_eq!(Recording::decode(&bytes), Ok(recording()));
         for at in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[at] ^= 4;
             assert!(Recording::decode(&changed).is_err() && Recording::decode(&bytes[..at]).is_err(), "byte {at}");
         }
+    }
+
+    #[test]
+    fn a_search_for_secrets_finds_the_bytes_of_a_record() {
+        assert!(String::from_utf8_lossy(&recording().encode()).contains("a \"secret\""));
+    }
+
+    #[test]
+    fn a_missing_setting_gets_its_default() {
+        let header = json!({ "ports": [9092], "goal": { "feed": { "input": "in" } } });
+        let bytes = FORMAT.seal(&header, &(GoalData::default(), recording().inputs, 5_u64));
+        let goal = Goal { feed: Some(crate::Feed { input: "in".to_owned(), ..Default::default() }), ..Goal::default() };
+        let plan = ClientSetup { ports: vec![9092], goal, ..ClientSetup::default() };
+        assert_eq!(Recording::decode(&bytes), Ok(Recording { plan, ..recording() }));
+    }
+
+    #[test]
+    fn version_5_opens_with_every_field() {
+        let Recording { plan, inputs, last_tick } = recording();
+        let setup = (&plan.ports, plan.wall_ms, plan.has_command, plan.restarts, plan.max_bytes);
+        let bytes = sealed_as(&FORMAT, 5, &(setup, positional(&plan.goal), inputs, last_tick));
+        assert_eq!(Recording::decode(&bytes), Ok(recording()));
+    }
+
+    #[test]
+    fn a_newer_version_is_named() {
+        let error = Recording::decode(&sealed_as(&FORMAT, 7, &())).unwrap_err();
+        assert_eq!(error, "it has version 7, but this build reads versions 1 to 6");
     }
 }

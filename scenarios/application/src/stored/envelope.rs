@@ -1,0 +1,140 @@
+//! The layout that recordings and the options of a command share.
+//!
+//! A file consists of its magic line, a version byte, its content, and an XXH3 of all that in eight bytes. The content
+//! is a header in JSON on one line, and then a body in the format of postcard.
+//!
+//! Settings go into the header. A missing key gets its default, so a new setting needs no new version. The body holds
+//! the records and requests, which can take gigabytes. Their bytes stay as they are, so a search for secrets finds them.
+
+use crate::input::last_values::Reference;
+use crate::{Details, Goal};
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+pub(super) struct Format {
+    /// What a file of this format is, for error messages.
+    pub(super) name: &'static str,
+    pub(super) magic: &'static [u8],
+    /// The version that this build writes.
+    pub(super) version: u8,
+}
+
+impl Format {
+    pub(super) fn seal(&self, header: &impl Serialize, body: &impl Serialize) -> Vec<u8> {
+        let mut bytes = [self.magic, &[self.version]].concat();
+        serde_json::to_writer(&mut bytes, header).expect("a header has no map with compound keys");
+        bytes.push(b'\n');
+        with_checksum(postcard::to_extend(body, bytes).expect("a vector grows"))
+    }
+
+    /// Checks the magic line and the checksum, and returns the version and the content.
+    pub(super) fn unseal<'a>(&self, bytes: &'a [u8]) -> Result<(u8, &'a [u8]), String> {
+        let after_magic = bytes.strip_prefix(self.magic).ok_or_else(|| format!("it is not {}", self.name))?;
+        let version = *after_magic.first().ok_or_else(damaged)?;
+        if !(1..=self.version).contains(&version) {
+            return Err(format!("it has version {version}, but this build reads versions 1 to {}", self.version));
+        }
+
+        let (sealed, checksum) = bytes.split_last_chunk().ok_or_else(damaged)?;
+        if xxh3_64(sealed) != u64::from_le_bytes(*checksum) {
+            return Err(damaged());
+        }
+        Ok((version, sealed.get(self.magic.len() + 1..).ok_or_else(damaged)?))
+    }
+}
+
+fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
+    bytes.extend(xxh3_64(&bytes).to_le_bytes());
+    bytes
+}
+
+/// Reads the header and the body of a file's content.
+pub(super) fn split<H: DeserializeOwned, B: DeserializeOwned>(content: &[u8]) -> Option<(H, B)> {
+    let end = content.iter().position(|byte| *byte == b'\n')?;
+    Some((serde_json::from_slice(&content[..end]).ok()?, postcard::from_bytes(&content[end + 1..]).ok()?))
+}
+
+pub(super) fn damaged() -> String {
+    "it is damaged or cut off".to_owned()
+}
+
+/// The parts of a [`Goal`] that grow with its input. A body stores them by position, so a change needs a new version.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct GoalData {
+    records: Vec<(Bytes, Bytes)>,
+    details: Vec<Details>,
+    reference: Option<Reference>,
+}
+
+impl GoalData {
+    /// Takes the data out of a goal, which keeps only its settings.
+    pub(super) fn take(goal: &mut Goal) -> Self {
+        let mut data = GoalData { reference: goal.reference.take(), ..GoalData::default() };
+        if let Some(feed) = &mut goal.feed {
+            data.records = std::mem::take(&mut feed.records);
+            data.details = std::mem::take(&mut feed.details);
+        }
+        data
+    }
+
+    /// Puts the data back into the goal of a header.
+    pub(super) fn restore(self, mut goal: Goal) -> Goal {
+        goal.reference = self.reference;
+        if let Some(feed) = &mut goal.feed {
+            feed.records = self.records;
+            feed.details = self.details;
+        }
+        goal
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use crate::input::last_values::Last;
+    use crate::{Feed, Guarantee};
+    use std::time::Duration;
+
+    /// A goal in which no field has its default.
+    pub(crate) fn full_goal() -> Goal {
+        let feed = Feed {
+            input: "in\nput".to_owned(),
+            outputs: vec!["out".to_owned()],
+            guarantee: Some(Guarantee::SameResult),
+            records: vec![("key".into(), "a \"secret\"".into())],
+            null_marker: Some("null".into()),
+            has_aborted: true,
+            interval: Some(Duration::from_millis(5)),
+            burst: Some(2),
+            details: vec![Details { line: 7, headers: vec![("name".into(), None)], ..Details::default() }],
+            is_json: true,
+        };
+        let last = Last { key: "key".to_owned(), value: (u64::MAX, "value".to_owned()) };
+        Goal {
+            feed: Some(feed),
+            quiet_time: Some(Duration::from_secs(3)),
+            has_check: true,
+            reference: Some(Ok([(("out".to_owned(), 1), last)].into())),
+            late_start: Duration::from_secs(4),
+            groups_without_commits: vec!["group".to_owned()],
+            changes_values: true,
+        }
+    }
+
+    /// The fields of a goal in the order of the last positional formats.
+    pub(crate) fn positional(goal: &Goal) -> impl Serialize {
+        let feed = goal.feed.as_ref().map(|feed| {
+            let first = (&feed.input, &feed.outputs, feed.guarantee, &feed.records, &feed.null_marker);
+            (first, feed.has_aborted, feed.interval, feed.burst, &feed.details, feed.is_json)
+        });
+        let first = (feed, goal.quiet_time, goal.has_check, &goal.reference, goal.late_start);
+        (first, &goal.groups_without_commits, goal.changes_values)
+    }
+
+    /// A file of a version that stores its fields by position.
+    pub(in crate::stored) fn sealed_as(format: &Format, version: u8, fields: &impl Serialize) -> Vec<u8> {
+        with_checksum(postcard::to_extend(fields, [format.magic, &[version]].concat()).unwrap())
+    }
+}
