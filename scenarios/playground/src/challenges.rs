@@ -1,8 +1,9 @@
 //! Tasks for a student. The account of the run decides them, whichever clicks led to it.
 
 use super::controls::{self, MIN_ISR, SESSION, UNCLEAN};
-use super::edits::{Edit, as_first_released, opening};
+use super::edits::{Edit, opening};
 use super::limits;
+use super::stored::as_first_released;
 use checker::Verdict;
 use reports::RunReport;
 use reports::account::Kind;

@@ -1,7 +1,7 @@
 //! What a click changes in a scenario.
 
 use super::{controls, limits};
-use scenarios_file::{Action, Allowed, Expect, Scenario, SimDuration, Step, Trigger, Workload};
+use scenarios_file::{Action, Allowed, Expect, Scenario, SimDuration, Step, Trigger};
 use serde::Deserialize;
 use std::time::Duration;
 
@@ -26,17 +26,6 @@ pub(crate) enum Edit {
 
 pub(crate) fn opening() -> Scenario {
     open_ended(include_str!("../opening.toml").parse().expect("a test runs it"))
-}
-
-/// Applies the rate and the network of the opening scenario of release 0.4.0, which links to its challenges contain.
-pub(crate) fn as_first_released(mut scenario: Scenario) -> Scenario {
-    let released = "name = 'a'\ntopic = [{ name = 'a' }]\nworkload = [{ produce = { topic = 'a', rate = '3/s' } }]";
-    let released: Scenario = released.parse().expect("a test opens a released link");
-    if let (Workload::Produce(producers), Workload::Produce(old)) = (&mut scenario.workloads[0], &released.workloads[0])
-    {
-        producers.rate = old.rate;
-    }
-    Scenario { network: released.network, ..scenario }
 }
 
 /// The field that contains the length of a step. `None` if the step takes no time.

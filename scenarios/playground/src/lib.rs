@@ -7,6 +7,7 @@ mod challenges;
 mod controls;
 mod edits;
 mod limits;
+mod stored;
 #[cfg(test)]
 mod tests;
 

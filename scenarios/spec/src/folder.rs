@@ -3,20 +3,17 @@
 //! It has the timeline, which any later build can show, and the spec, with which the same build runs it again.
 
 use super::filter;
+use super::stored::{SPEC, StoredClients, StoredSpec};
 use super::{ClientSpec, RunSpec};
 use reports::RunReport;
 use scenarios_application::simulated::COMMAND_OPTIONS;
 use scenarios_application::{Finished, RECORDING};
 use scenarios_host::machine::{MACHINE, Place, variables};
 use scenarios_runner::logs::{COMMAND_LOG, KAFKA_LOG};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use sim::trace::Checkpoint;
 use std::fs::File;
 use std::path::Path;
 
-/// A [`StoredSpec`]. Folders before version 5 do not have it.
-pub const SPEC: &str = "spec.json";
 /// The scenario as it ran.
 pub const SCENARIO: &str = "scenario.toml";
 /// The name of the history in the folder of a run.
@@ -31,55 +28,6 @@ pub const PAGE: &str = "report.html";
 pub const TEXT: &str = "report.txt";
 /// The whole run in the format of [`reports::stored`]. Folders of versions 1 and 2 do not have it.
 pub const TIMELINE: &str = "timeline.jsonl.gz";
-
-/// What a folder may decide about a later run, beside its scenario.
-///
-/// Anyone can have written a folder. So this has no password, and nothing that chooses code: no command, jars, patch or JVM option.
-/// The user types those again.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct StoredSpec {
-    /// 16 hex digits, because many readers of JSON round large numbers.
-    pub seed: String,
-    pub bug: Option<String>,
-    pub clients: StoredClients,
-    pub derives_facts: bool,
-    pub from_wire: bool,
-    /// A replay has the same assumptions.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub given: Option<scenarios_file::Given>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum StoredClients {
-    Workloads,
-    /// The folder has [`COMMAND_OPTIONS`].
-    Simulated,
-    /// The folder has a [`RECORDING`].
-    Recorded,
-}
-
-impl StoredSpec {
-    /// Recovers the spec of a folder before version 5 from its results, and from the command in them.
-    pub fn of_older_folder(folder: &Path, results: &Value) -> Self {
-        let command = results["reproduce"].as_str().unwrap_or_default().trim_start_matches("cargo ");
-        let has_flag = |flag| command.split(' ').take_while(|word| *word != "--").any(|word| word == flag);
-        let clients = match results.get("guests") {
-            Some(_) => StoredClients::Simulated,
-            None if command.starts_with("trial replay ") || folder.join(RECORDING).exists() => StoredClients::Recorded,
-            None => StoredClients::Workloads,
-        };
-        StoredSpec {
-            seed: results["seed"].as_str().unwrap_or_default().to_owned(),
-            bug: results["bug"].as_str().map(str::to_owned),
-            clients,
-            derives_facts: has_flag("--derive-facts"),
-            from_wire: clients == StoredClients::Workloads && has_flag("--from-wire"),
-            given: None,
-        }
-    }
-}
 
 impl RunSpec {
     fn stored(&self) -> StoredSpec {

@@ -9,6 +9,7 @@ mod overtime;
 mod production;
 mod reference;
 mod software;
+pub mod stored;
 
 pub use command::MUSEUM;
 pub use software::{node_software, refusals};

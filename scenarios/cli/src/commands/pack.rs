@@ -16,6 +16,7 @@ use scenarios_program::guard::Guard;
 use scenarios_program::secrets::known;
 use scenarios_program::shell::quote;
 use scenarios_spec::folder::{CHECKPOINTS, SPEC};
+use scenarios_spec::stored::SPEC;
 use serde::Serialize;
 use std::ffi::OsStr;
 use std::io::{self, Write};

@@ -1,0 +1,82 @@
+//! The spec in the folder of a run, and its recovery from the folders of releases that stored none.
+
+use scenarios_application::RECORDING;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::path::Path;
+
+/// A [`StoredSpec`]. Folders before version 5 do not have it.
+pub const SPEC: &str = "spec.json";
+
+/// What a folder may decide about a later run, beside its scenario.
+///
+/// Anyone can have written a folder. So this has no password, and nothing that chooses code: no command, jars, patch or JVM option.
+/// The user types those again.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StoredSpec {
+    /// 16 hex digits, because many readers of JSON round large numbers.
+    pub seed: String,
+    pub bug: Option<String>,
+    pub clients: StoredClients,
+    pub derives_facts: bool,
+    pub from_wire: bool,
+    /// A replay has the same assumptions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub given: Option<scenarios_file::Given>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StoredClients {
+    Workloads,
+    /// The folder has the options of the command.
+    Simulated,
+    /// The folder has a [`RECORDING`].
+    Recorded,
+}
+
+impl StoredSpec {
+    /// Recovers the spec of a folder before version 5 from its results, and from the command in them.
+    pub fn of_older_folder(folder: &Path, results: &Value) -> Self {
+        let command = results["reproduce"].as_str().unwrap_or_default().trim_start_matches("cargo ");
+        let has_flag = |flag| command.split(' ').take_while(|word| *word != "--").any(|word| word == flag);
+        let clients = match results.get("guests") {
+            Some(_) => StoredClients::Simulated,
+            None if command.starts_with("trial replay ") || folder.join(RECORDING).exists() => StoredClients::Recorded,
+            None => StoredClients::Workloads,
+        };
+        StoredSpec {
+            seed: results["seed"].as_str().unwrap_or_default().to_owned(),
+            bug: results["bug"].as_str().map(str::to_owned),
+            clients,
+            derives_facts: has_flag("--derive-facts"),
+            from_wire: clients == StoredClients::Workloads && has_flag("--from-wire"),
+            given: None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn recovered(results: &Value) -> StoredSpec {
+        StoredSpec::of_older_folder("no-such-folder".as_ref(), results)
+    }
+
+    #[test]
+    fn the_command_of_an_older_folder_supplies_its_flags() {
+        let spec = recovered(&json!({ "seed": "000000000000002a", "reproduce": "cargo trial run idle --from-wire" }));
+        assert_eq!((spec.seed.as_str(), spec.clients), ("000000000000002a", StoredClients::Workloads));
+        assert!(spec.from_wire && !spec.derives_facts);
+        assert_eq!(recovered(&json!({ "reproduce": "trial replay folder" })).clients, StoredClients::Recorded);
+    }
+
+    #[test]
+    fn the_arguments_of_an_application_are_not_flags_of_the_run() {
+        let spec = recovered(&json!({ "guests": {}, "reproduce": "trial run idle -- app --derive-facts" }));
+        assert_eq!((spec.clients, spec.derives_facts), (StoredClients::Simulated, false));
+    }
+}
