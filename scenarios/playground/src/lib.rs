@@ -16,7 +16,7 @@ pub use edits::open_ended;
 use challenges::CHALLENGES;
 use controls::CONTROLS;
 use edits::Edit;
-use reports::RunReport;
+use reports::{Fingerprint, RunReport, Seed};
 use scenarios_file::{Scenario, SimDuration, Trigger};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -73,7 +73,7 @@ fn answer(request: &str) -> Result<Value, String> {
         Some(challenge) => challenge.attempt(&mut scenario, seed).map(|(report, result)| (report, Some(result)))?,
         None => (limits::run(&scenario, seed), None),
     };
-    report.reproduce = format!("trial run {FILE} --seed {seed:016x}");
+    report.reproduce = format!("trial run {FILE} --seed {}", Seed(seed));
 
     let controls = CONTROLS.iter().map(|control| {
         let is_free = challenge.is_none_or(|challenge| challenge.free.contains(&control.name));
@@ -87,10 +87,10 @@ fn answer(request: &str) -> Result<Value, String> {
     });
     Ok(json!({
         "scenario": scenario.to_toml(),
-        "seed": format!("{seed:016x}"),
+        "seed": Seed(seed),
         "page": reports::page(&report).map_err(|error| error.to_string())?,
         "verdict": report.verdict,
-        "fingerprint": format!("{:032x}", report.fingerprint),
+        "fingerprint": Fingerprint(report.fingerprint),
         "duration": micros(scenario.run.duration),
         "steps": steps(&scenario, &report),
         "groups": scenario.memberships().map(|(_, members)| members.group).collect::<Vec<_>>(),

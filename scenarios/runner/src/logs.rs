@@ -64,7 +64,7 @@ pub fn create(path: &Path, errors: &WriteErrors) -> Option<File> {
 
 /// The folder for the logs of a campaign's run. It stays only if that run does not finish.
 pub fn unfinished(dir: &Path, scenario: &str, seed: u64) -> std::path::PathBuf {
-    dir.join(format!("{scenario}-{seed:016x}-unfinished"))
+    dir.join(format!("{scenario}-{}-unfinished", reports::Seed(seed)))
 }
 
 /// Starts each line with the simulated time and the node.

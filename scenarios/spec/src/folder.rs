@@ -5,7 +5,7 @@
 use super::filter;
 use super::stored::{SPEC, StoredClients, StoredSpec};
 use super::{ClientSpec, RunSpec};
-use reports::RunReport;
+use reports::{Fingerprint, RunReport};
 use scenarios_application::simulated::COMMAND_OPTIONS;
 use scenarios_application::{Finished, RECORDING};
 use scenarios_host::machine::{MACHINE, Place, variables};
@@ -137,6 +137,6 @@ pub fn save_page(report: &RunReport, out: &Path) -> std::io::Result<()> {
 /// One checkpoint per line: events, simulated time in nanoseconds, hash. The last line is the end of the run.
 #[must_use]
 pub fn checkpoints_text(checkpoints: &[Checkpoint]) -> String {
-    let line = |point: &Checkpoint| format!("{} {} {:032x}\n", point.events, point.at.0, point.hash);
+    let line = |point: &Checkpoint| format!("{} {} {}\n", point.events, point.at.0, Fingerprint(point.hash));
     checkpoints.iter().map(line).collect()
 }

@@ -31,7 +31,7 @@ type Header = (Bytes, Option<Bytes>);
 pub fn read_json_records(file: &[u8]) -> Result<Vec<Record>, String> {
     let mut records = Vec::new();
     let mut header_count = 0;
-    for (number, line) in lines(file)? {
+    for (number, line) in lines(&super::decode(file)?)? {
         let (key_and_value, details) = record(number, line).map_err(|why| format!("line {number}: {why}"))?;
         header_count += details.headers.len();
         if header_count > MAX_HEADERS {

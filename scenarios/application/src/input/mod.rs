@@ -17,6 +17,7 @@ pub use feed::{Details, Feed, Guarantee};
 pub use json::{is_of_kcat, read_json_records};
 
 use bytes::Bytes;
+use user_text::NotText;
 
 /// The most records of an input.
 pub const MAX_RECORDS: usize = 1_000_000;
@@ -41,7 +42,8 @@ pub fn generated_records(count: usize) -> Vec<(Bytes, Bytes)> {
 /// # Errors
 /// What is wrong, and in which line.
 pub fn read_records(file: &Bytes) -> Result<Vec<(Bytes, Bytes)>, String> {
-    let lines = lines(file)?;
+    let file = decode(file)?;
+    let lines = lines(&file)?;
     let (first_number, first) = lines[0];
     let has_key = |line: &[u8]| line.contains(&b'\t') && !line.trim_ascii_start().starts_with(b"{");
     let has_keys = has_key(first);
@@ -70,15 +72,20 @@ pub fn read_records(file: &Bytes) -> Result<Vec<(Bytes, Bytes)>, String> {
     Ok(records)
 }
 
-/// The lines that are not empty, with their numbers. There is at least one.
-fn lines(file: &[u8]) -> Result<Vec<(usize, &[u8])>, String> {
-    if file.starts_with(&[0xff, 0xfe]) || file.starts_with(&[0xfe, 0xff]) || file.contains(&0) {
-        return Err(
-            "it is UTF-16 or binary; save it as UTF-8, and give bytes as `value_base64` with --input-format json"
-                .to_owned(),
-        );
+/// Converts an input file to UTF-8 without a byte order mark.
+fn decode(file: &[u8]) -> Result<Bytes, String> {
+    match user_text::decode(file) {
+        Ok(text) => Ok(text.into()),
+        // Keys and values may be any bytes, and `kcat -J` prints them as they are.
+        Err(NotText::Malformed { encoding: "UTF-8", .. }) => {
+            Ok(Bytes::copy_from_slice(file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file)))
+        }
+        Err(why) => Err(format!("{why}, and give bytes as `value_base64` with --input-format json")),
     }
-    let text = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
+}
+
+/// The lines that are not empty, with their numbers. There is at least one.
+fn lines(text: &[u8]) -> Result<Vec<(usize, &[u8])>, String> {
     check_json(text.trim_ascii())?;
 
     let end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
@@ -125,6 +132,15 @@ mod tests {
             assert_eq!(read(text), Ok(vec![("a".into(), "1\t2".into()), ("b".into(), "".into())]), "{text:?}");
         }
         assert_eq!(read("\n{\t}\n"), Ok(vec![("key-2".into(), "{\t}".into())]));
+    }
+
+    #[test]
+    fn utf16_becomes_utf8_and_other_bytes_stay_as_they_are() {
+        let utf16: Vec<u8> = "\u{feff}a\t\u{fc}\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(read_records(&utf16.into()), Ok(vec![("a".into(), "\u{fc}".into())]));
+        for file in [&b"a\t\xfc"[..], b"\xef\xbb\xbfa\t\xfc"] {
+            assert_eq!(read_records(&file.into()), Ok(vec![("a".into(), Bytes::from_static(b"\xfc"))]));
+        }
     }
 
     #[test]

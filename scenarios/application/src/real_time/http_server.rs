@@ -136,9 +136,8 @@ impl Door {
         let body = body.ok_or_else(|| {
             invalid(format!("expected a body of at most {MAX_BODY_BYTES} bytes within {READ_TIME:?}"))
         })?;
-        let body = String::from_utf8(body.to_bytes().into()).map_err(|_| invalid("the body is not UTF-8"))?;
-        let body = body.trim_start_matches('\u{feff}');
-        handler(Call { method: head.method, path: path.to_owned(), body: body.to_owned() }).await
+        let body = user_text::decode(&body.to_bytes()).map_err(|_| invalid("the body is not UTF-8"))?;
+        handler(Call { method: head.method, path: path.to_owned(), body }).await
     }
 }
 

@@ -5,7 +5,6 @@ use crate::services::member::{Member, Role, in_shell};
 use broker_types::lean::{LeanMap, LeanSet};
 use scenarios_file::MAX_INSTANCES;
 use serde::Deserialize;
-use std::io::Read;
 use std::num::{NonZeroU16, NonZeroU32};
 use std::path::Path;
 use toml::{Spanned, Value};
@@ -65,19 +64,12 @@ pub struct System {
 /// # Errors
 /// What is wrong with the file.
 pub fn read_system(path: &Path) -> Result<System, String> {
-    let mut bytes = Vec::new();
-    std::fs::File::open(path)
-        .and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes))
-        .map_err(|error| error.to_string())?;
-    if bytes.len() as u64 > MAX_BYTES {
-        return Err(format!("it has more than {} MiB", MAX_BYTES >> 20));
-    }
-    let text =
-        String::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or("it is not UTF-8; save it as UTF-8")?;
+    let text = std::fs::File::open(path).and_then(|file| user_text::read_from(file, MAX_BYTES));
+    let text = text.map_err(|error| error.to_string())?;
 
     // Its commands name files beside it.
     let folder = path.with_file_name(".").canonicalize().ok().filter(|_| path.is_file());
-    let mut system = parse(&text.trim_start_matches('\u{feff}').replace("\r\n", "\n"))?;
+    let mut system = parse(&text.replace("\r\n", "\n"))?;
     system.members.iter_mut().for_each(|member| member.folder.clone_from(&folder));
     Ok(system)
 }

@@ -165,7 +165,6 @@ impl Record {
         struct Head {
             version: u32,
         }
-        let text = text.trim_start_matches('\u{feff}');
         let Head { version } = serde_json::from_str(text).map_err(|error| error.to_string())?;
         if version != VERSION {
             return Err(format!("it has version {version}, but this build reads version {VERSION}"));

@@ -53,18 +53,10 @@ pub(super) fn words(service: &Value, key: &str) -> Result<Option<Vec<String>>, S
 
 /// Reads a time such as `1m30s`. A missing one is zero.
 pub(super) fn duration(table: &Value, key: &str) -> Result<Duration, String> {
-    const UNITS: [(&str, f64); 6] = [("ns", 1e-9), ("us", 1e-6), ("ms", 1e-3), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
-    let given = text(&table[key]).unwrap_or_default();
-    let mut seconds = 0.0;
-    let invalid = || format!("`{key}` must be a time such as 10s or 1m30s");
-    let mut rest = if given == "0" { "" } else { given.as_str() };
-    while !rest.is_empty() {
-        let (number, after) = rest.split_at(rest.find(char::is_alphabetic).ok_or_else(invalid)?);
-        let (unit, size) = UNITS.iter().find(|(unit, _)| after.starts_with(unit)).ok_or_else(invalid)?;
-        seconds += number.parse::<f64>().map_err(|_| invalid())? * size;
-        rest = &after[unit.len()..];
+    match text(&table[key]).unwrap_or_default().as_str() {
+        "" => Ok(Duration::ZERO),
+        given => humantime::parse_duration(given).map_err(|_| format!("`{key}` must be a time such as 10s or 1m30s")),
     }
-    Duration::try_from_secs_f64(seconds).map_err(|_| invalid())
 }
 
 /// The TCP ports of `ports`: the one on the host, or 0 if the engine chooses it, and the one in the container.
@@ -86,4 +78,29 @@ pub(super) fn ports(service: &Value) -> Result<Vec<(u16, u16)>, String> {
         }
     }
     Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn durations_have_the_units_and_fractions_of_compose() {
+        let read = |given: Value| duration(&json!({ "interval": given }), "interval").map(|time| time.as_micros());
+        let cases = [
+            (json!("1h1m30s"), 3_690_000_000),
+            (json!("0.5m"), 30_000_000),
+            (json!("1.5s"), 1_500_000),
+            (json!("20ms5us"), 20_005),
+            (json!(0), 0),
+            (Value::Null, 0),
+        ];
+        for (given, micros) in cases {
+            assert_eq!(read(given.clone()), Ok(micros), "{given}");
+        }
+        for given in [json!(10), json!("-1s"), json!("soon"), json!("99999999999999999999h")] {
+            assert_eq!(read(given), Err("`interval` must be a time such as 10s or 1m30s".to_owned()));
+        }
+    }
 }

@@ -85,7 +85,7 @@ impl Variables {
 
     /// Reads a file of `NAME=VALUE` lines. Its values can use these variables, and its own earlier ones.
     pub(super) fn read_file(&self, text: &str) -> Result<Vec<(String, String)>, String> {
-        let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        let text = text.replace("\r\n", "\n");
         let mut known = self.clone();
         let mut found = Vec::new();
         let mut rest = text.trim_start();

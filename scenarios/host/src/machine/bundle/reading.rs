@@ -110,7 +110,8 @@ impl Bundle {
         let bytes = entries.open(&Path::new(RUN).join(MACHINE)).ok().and_then(|file| bytes_of(&file, MAX_RECORD_BYTES));
         let record = bytes
             .ok_or("it is missing or too large".to_owned())
-            .and_then(|bytes| Record::decode(&String::from_utf8_lossy(&bytes)));
+            .and_then(|bytes| user_text::decode(&bytes).map_err(|why| why.to_string()))
+            .and_then(|text| Record::decode(&text));
         let record = record.map_err(|why| io::Error::other(format!("{MACHINE}: {why}")))?;
         Ok(Bundle { record: record.into(), entries, unknown: Mutex::default() })
     }
