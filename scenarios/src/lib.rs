@@ -2,7 +2,7 @@
 //!
 //! The code is in the crates beside this one. Only the paths here stay the same between releases, so each item is listed.
 
-pub use scenarios_cli::{cli, commands, lessons};
+pub use scenarios_cli::{arguments, commands, lessons};
 
 /// The choice of a broker.
 pub mod apache {
@@ -33,7 +33,7 @@ pub mod cluster {
 
 /// Campaigns of many seeds.
 pub mod explore {
-    pub use scenarios_campaign::explore::{
+    pub use scenarios_campaign::engine::{
         Campaign, Done, Ending, Failure, Named, Plan, SCHEMA, Summary, Witness, seed_of,
     };
 }
@@ -89,7 +89,7 @@ pub mod recorder {
 
 /// The same run in another process.
 pub mod rerun {
-    pub use scenarios_campaign::rerun::{
+    pub use scenarios_campaign::engine::determinism::{
         Compared, OtherRun, checkpoints_text, first_difference, in_another_process, read_checkpoints, with_checkpoints,
     };
 }
@@ -102,7 +102,7 @@ pub mod run {
 
 /// A scenario that is drawn from a seed.
 pub mod swarm {
-    pub use scenarios_campaign::swarm::{NAME, draw};
+    pub use scenarios_campaign::sources::swarm::{NAME, draw};
 }
 
 /// Workloads on a real cluster.

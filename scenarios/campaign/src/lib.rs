@@ -4,17 +4,8 @@
 #[macro_use]
 extern crate scenarios_program;
 
-pub mod corpus;
-mod delays;
-mod delta;
-mod disks;
-pub mod explore;
-
-pub mod fixes;
-pub mod hunt;
+pub mod baseline;
+pub mod engine;
 pub mod mutants;
-pub mod rerun;
 pub mod shrink;
-mod steps;
-pub mod swarm;
-pub mod verify;
+pub mod sources;

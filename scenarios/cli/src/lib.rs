@@ -4,6 +4,7 @@
 #[macro_use]
 extern crate scenarios_program;
 
-pub mod cli;
+pub mod arguments;
 pub mod commands;
+mod inputs;
 pub mod lessons;

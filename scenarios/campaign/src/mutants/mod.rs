@@ -12,8 +12,8 @@ mod tests;
 pub use report::Report;
 pub use store::{Results, Store};
 
-use crate::explore::worker::{Job, Workers};
-use crate::explore::{Named, Record, seed_of};
+use crate::engine::execution::worker::{Job, Workers};
+use crate::engine::{Named, Record, seed_of};
 use checker::Verdict;
 use scenarios_apache::{Apache, Mutant};
 use scenarios_spec::RunSpec;
@@ -208,7 +208,7 @@ impl Campaign {
             spec
         };
         let with_crashes =
-            reaching.iter().map(spec_of).cycle().zip(crate::verify::CRASHES).map(|(mut spec, visits)| {
+            reaching.iter().map(spec_of).cycle().zip(crate::sources::verify::CRASHES).map(|(mut spec, visits)| {
                 spec.add_crashes_at_change(&visits);
                 spec
             });

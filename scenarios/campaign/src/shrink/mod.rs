@@ -12,12 +12,15 @@
 //! | shrunk.rs | the result as a file, as text and as JSON |
 
 mod candidates;
+pub(crate) mod delta_debugging;
+pub(crate) mod disk_models;
 mod outcome;
 mod runner;
 mod search;
 mod shrunk;
 #[cfg(test)]
 mod tests;
+pub(crate) mod thread_delays;
 
 pub use shrunk::{FILE, Shrunk, Size};
 

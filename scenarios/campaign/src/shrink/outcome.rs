@@ -42,7 +42,7 @@ pub(super) struct Outcome {
     pub(super) effective: BTreeSet<usize>,
     /// The indexes of the steps that had no effect on at least one target.
     pub(super) idle: BTreeSet<usize>,
-    pub(super) sites: crate::delays::Visited,
+    pub(super) sites: super::thread_delays::Visited,
 }
 
 pub(super) fn simulate(clients: &ClientSpec, scenario: &Scenario, seed: u64, bug: Option<Bug>) -> Outcome {
@@ -84,6 +84,6 @@ fn of_report(report: &RunReport) -> Outcome {
         log: first.and_then(|first| Some(first.subject.as_ref()?.log.clone())),
         effective: steps(true),
         idle: steps(false),
-        sites: crate::delays::visited(report),
+        sites: super::thread_delays::visited(report),
     }
 }

@@ -144,14 +144,14 @@ impl Search<'_> {
     /// Other changes make another run, in which drawn sites seldom show the same race.
     fn narrow_delays(&mut self, tries: u64) {
         let scenario = self.best.scenario.clone();
-        crate::delays::narrow(scenario.steps.clone(), self.best.outcome.sites.clone(), &mut |steps| {
+        super::thread_delays::narrow(scenario.steps.clone(), self.best.outcome.sites.clone(), &mut |steps| {
             self.best.end == End::Finished
                 && self.adopt(&[Scenario { steps: steps.to_vec(), ..scenario.clone() }], tries).is_some()
         });
     }
 
     fn try_ordered_disk(&mut self, tries: u64) {
-        let Some(candidate) = crate::disks::on_ordered_disk(&self.best.scenario) else { return };
+        let Some(candidate) = super::disk_models::on_ordered_disk(&self.best.scenario) else { return };
         let tries = if tries > 1 { MOST_TRIES } else { tries };
         if self.adopt(&[candidate], tries).is_none() && self.best.end == End::Finished {
             self.best.spared_on_ordered_disk = tries;
@@ -186,7 +186,7 @@ impl Search<'_> {
             return;
         }
         let edits = edits(&self.best.scenario);
-        crate::delta::make_edits(edits.count(), &mut |candidates| {
+        super::delta_debugging::make_edits(edits.count(), &mut |candidates| {
             if self.best.end != End::Finished {
                 return None;
             }

@@ -144,7 +144,7 @@ impl Shrunk {
             _ => format!("{same} of {} {verb} in this way{others}.", counted(tried as u64, "seed")),
         }];
         claims.extend(self.claims_about_faults());
-        claims.extend(crate::disks::claim(&self.scenario, self.spared_on_ordered_disk));
+        claims.extend(super::disk_models::claim(&self.scenario, self.spared_on_ordered_disk));
         if let (Some(bug), Some(ending)) = (self.bug, &self.without_bug) {
             claims.push(format!("Without the planted bug {}, the run {}.", bug.id(), phrase(ending)));
         }
@@ -228,7 +228,8 @@ impl Shrunk {
         lines.push(format!("Run again    {}", self.command(file)));
         let (failed, runs) = (self.count_seeds(&self.outcome.ending) as u64, self.seeds.len() as u64);
         lines.extend(
-            crate::fixes::FixTest::of(&self.spec(file)).map(|test| format!("Test a fix   {}", test.line(failed, runs))),
+            crate::engine::results::fix_test::FixTest::of(&self.spec(file))
+                .map(|test| format!("Test a fix   {}", test.line(failed, runs))),
         );
         lines.join("\n")
     }

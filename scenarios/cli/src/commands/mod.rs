@@ -1,47 +1,13 @@
 //! The commands of `trial`.
 
-mod application;
-mod bench;
-mod bugs;
-mod check;
-mod compare;
-mod corpus;
-mod cures;
-mod doctor;
-mod explain;
-mod explore;
-mod file_flags;
-mod folders;
-mod gate;
-mod guests;
-mod hunt;
-mod input;
-mod learn;
-mod listing;
-mod merge;
-mod mutants;
-mod pack;
-mod playground;
-mod recorded;
-mod replay;
-mod run;
-mod scenario;
-mod selection;
-mod serve;
-mod services;
-mod settings;
-mod shards;
-mod shrink;
-mod signals;
-mod stored;
-mod torture;
-mod unproven;
-mod verify;
-mod words;
+pub(crate) mod campaigns;
+mod learning;
+pub(crate) mod runs;
+mod tools;
 
-use crate::cli::{Cli, Command, Common, ExportArgs, Format, Progress, ReportArgs, When};
+use crate::arguments::{Cli, Command, Common, ExportArgs, Format, Progress, ReportArgs, When};
+use crate::inputs::run_folder::folder_of;
 use clap::{CommandFactory, FromArgMatches};
-use recorded::folder_of;
 use std::ffi::OsString;
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
@@ -59,7 +25,7 @@ pub(crate) const TRY_AGAIN: u8 = 75;
 /// The exit code, after a mistake, the help or the version was printed.
 #[doc(hidden)]
 pub fn parse(mut words: Vec<OsString>, version: &'static str) -> Result<Cli, ExitCode> {
-    let added = file_flags::insert(&mut words).map_err(|why| {
+    let added = crate::arguments::file_flags::insert(&mut words).map_err(|why| {
         eprintln!("trial: {}", broker_types::OneLine(&why));
         ExitCode::from(INVALID_FILE)
     })?;
@@ -73,7 +39,7 @@ pub fn parse(mut words: Vec<OsString>, version: &'static str) -> Result<Cli, Exi
         if !error.use_stderr() {
             return ExitCode::SUCCESS;
         }
-        if let Some(file_flags::FileFlags { file, words }) = added {
+        if let Some(crate::arguments::file_flags::FileFlags { file, words }) = added {
             eprintln!("note: {}", broker_types::OneLine(&format!("{file} adds {}", words.join(" "))));
         }
         ExitCode::from(USAGE)
@@ -107,11 +73,11 @@ pub fn main(cli: Cli) -> ExitCode {
         return ExitCode::from(USAGE);
     }
     match cli.command {
-        Command::Run(args) => run::run(&args, &common).unwrap_or_else(|code| code),
-        Command::Check(args) => check::check(&args, &common),
-        Command::Torture(args) => torture::torture(&args, &common),
-        Command::Bench(args) => bench::bench(&args, &common),
-        Command::Scenario(command) => scenario::scenario(&command, &common),
+        Command::Run(args) => runs::run::run(&args, &common).unwrap_or_else(|code| code),
+        Command::Check(args) => tools::check::check(&args, &common),
+        Command::Torture(args) => tools::torture::torture(&args, &common),
+        Command::Bench(args) => tools::bench::bench(&args, &common),
+        Command::Scenario(command) => tools::scenario::scenario(&command, &common),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "trial", &mut script);
@@ -125,38 +91,38 @@ pub fn main(cli: Cli) -> ExitCode {
             ExitCode::SUCCESS
         }
         Command::Explain(args) if args.cures.cures => {
-            code(cures::cures(&folder_of(args.what.as_ref()), &args.cures, &common))
+            code(campaigns::test_fixes::cures(&folder_of(args.what.as_ref()), &args.cures, &common))
         }
         Command::Explain(args) if args.cures.programs.file().is_some() || args.cures.programs.check.line.is_some() => {
             refuse("only `explain --cures` takes --system, --compose and --check")
         }
-        Command::Explain(args) if !args.cures.command.is_empty() => explain::after_dashes(args, &common),
-        Command::Explain(args) => explain::explain(&args, &common),
-        Command::Learn(args) => learn::learn(&args, &common),
-        Command::Replay(args) => replay::replay(&args, &common).unwrap_or_else(|code| code),
-        Command::Pack(args) => code(pack::pack(&args, &common)),
-        Command::Shrink(args) => code(shrink::shrink(&args, &common)),
-        Command::Report(args) => code(compare::report(&ReportArgs { run: folder_of(&args.run), ..args }, &common)),
-        Command::Diff(args) => code(compare::diff(&args, &common)),
-        Command::Export(args) => code(compare::export(&ExportArgs { run: folder_of(&args.run), ..args }, &common)),
+        Command::Explain(args) if !args.cures.command.is_empty() => learning::explain::after_dashes(args, &common),
+        Command::Explain(args) => learning::explain::explain(&args, &common),
+        Command::Learn(args) => learning::learn::learn(&args, &common),
+        Command::Replay(args) => runs::replay::replay(&args, &common).unwrap_or_else(|code| code),
+        Command::Pack(args) => code(runs::pack::pack(&args, &common)),
+        Command::Shrink(args) => code(runs::shrink::shrink(&args, &common)),
+        Command::Report(args) => code(runs::report::report(&ReportArgs { run: folder_of(&args.run), ..args }, &common)),
+        Command::Diff(args) => code(runs::report::diff(&args, &common)),
+        Command::Export(args) => code(runs::report::export(&ExportArgs { run: folder_of(&args.run), ..args }, &common)),
         Command::Explore(mut args) => {
-            gate::watch_changes(&args.gate, &mut args.settings.broker);
-            explore::explore(&args, &common).unwrap_or_else(|code| code)
+            crate::inputs::known_failures::watch_changes(&args.gate, &mut args.settings.broker);
+            campaigns::explore::explore(&args, &common).unwrap_or_else(|code| code)
         }
-        Command::Serve(args) => serve::serve(&args, &common).unwrap_or_else(|code| code),
-        Command::Hunt(args) => hunt::hunt(&args, &common).unwrap_or_else(|code| code),
-        Command::Merge(args) => merge::merge(&args, &common).unwrap_or_else(|code| code),
+        Command::Serve(args) => runs::serve::serve(&args, &common).unwrap_or_else(|code| code),
+        Command::Hunt(args) => campaigns::hunt::hunt(&args, &common).unwrap_or_else(|code| code),
+        Command::Merge(args) => campaigns::merge::merge(&args, &common).unwrap_or_else(|code| code),
         Command::Verify(mut args) => {
-            gate::watch_changes(&args.gate, &mut args.broker);
-            verify::verify(&args, &common).unwrap_or_else(|code| code)
+            crate::inputs::known_failures::watch_changes(&args.gate, &mut args.broker);
+            campaigns::verify::verify(&args, &common).unwrap_or_else(|code| code)
         }
-        Command::Mutants(args) => mutants::mutants(&args, &common).unwrap_or_else(|code| code),
-        Command::PlaygroundRun => playground::run(),
-        Command::PlaygroundFiles { dir, lessons } => playground::write_files(&dir, lessons.as_deref()),
-        Command::PlaygroundLesson => playground::lesson_page(),
-        Command::Worker => code(explore::worker()),
-        Command::Bugs(command) => bugs::bugs(&command, &common),
-        Command::Doctor(args) => doctor::doctor(&args, &common),
+        Command::Mutants(args) => campaigns::mutants::mutants(&args, &common).unwrap_or_else(|code| code),
+        Command::PlaygroundRun => learning::playground::run(),
+        Command::PlaygroundFiles { dir, lessons } => learning::playground::write_files(&dir, lessons.as_deref()),
+        Command::PlaygroundLesson => learning::playground::lesson_page(),
+        Command::Worker => code(campaigns::explore::worker()),
+        Command::Bugs(command) => tools::bugs::bugs(&command, &common),
+        Command::Doctor(args) => tools::doctor::doctor(&args, &common),
     }
 }
 

@@ -1,0 +1,150 @@
+//! The faults of the cluster in a hunt. They come from the swarm and its storms, and none loses a record with `acks=all`.
+
+use super::application::kill;
+use super::durations::{FAILOVER, SHORT};
+use super::timing::{Draw, Episode, Moment, WORK, WRITES};
+use crate::sources::steps::{self, node_down, node_fault};
+use crate::sources::swarm::faults::transient;
+use crate::sources::swarm::stress::Aimed;
+use broker_wire::ApiKey::EndTxn;
+use reports::text::{counted, list};
+use reports::{Assumption, AssumptionKind, Timeline};
+use scenarios_file::{Action, Cost, NodeDown, Scenario, Step, Target};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The most faults of the cluster in one run.
+const MOST: u64 = 4;
+/// A sentence names at most this many topics.
+const NAMED_TOPICS: usize = 5;
+
+/// Whether each acknowledged record is on two brokers, so that one of them may lose its page cache.
+fn is_replicated(scenario: &Scenario) -> bool {
+    const MINIMUM: &str = "min.insync.replicas";
+    let is_enough = |value: Option<&scenarios_file::ConfigValue>| value.is_some_and(|value| value.to_string() != "1");
+    let default = scenario.cluster.config.get(MINIMUM);
+    scenario.cluster.brokers >= 3
+        && is_enough(default)
+        && scenario
+            .topics
+            .iter()
+            .all(|topic| topic.replication_factor >= 3 && is_enough(topic.config.get(MINIMUM).or(default)))
+}
+
+/// The faults that this cluster rules out, each with the settings that allow it. `without_faults` shows the topics of the application.
+pub(crate) fn unsearched(scenario: &Scenario, without_faults: &Timeline) -> Vec<Assumption> {
+    let single = without_faults.context.partitions.iter().filter(|(_, rules)| rules.replication_factor == 1);
+    let topics: BTreeSet<&str> =
+        single.filter_map(|(partition, _)| without_faults.topics.get(&partition.topic)).map(String::as_str).collect();
+    let topics: Vec<String> = topics.into_iter().filter(|name| !name.starts_with("__")).map(str::to_owned).collect();
+
+    let brokers = if scenario.cluster.brokers < 3 { "a scenario with three brokers, and " } else { "" };
+    let mut sentences = Vec::new();
+    if !topics.is_empty() {
+        let subject = if topics.len() > NAMED_TOPICS { counted(topics.len() as u64, "topic") } else { list(&topics) };
+        let verb = if topics.len() == 1 { "has" } else { "have" };
+        sentences.push(format!(
+            "Changes of the leader were not searched, because {subject} {verb} only one replica. \
+             To search them, use {brokers}--set replication.factor=3."
+        ));
+    }
+    if !is_replicated(scenario) {
+        sentences.push(format!(
+            "Power losses of brokers were not searched, because this cluster can lose acknowledged records to one. \
+             To search them, use {brokers}--set replication.factor=3 --set min.insync.replicas=2."
+        ));
+    }
+    sentences.into_iter().map(|sentence| AssumptionKind::NotSearched.decisive(sentence)).collect()
+}
+
+impl Draw<'_> {
+    /// The faults of the cluster in its `turn`. `None` if the application sends nothing.
+    pub(crate) fn of_cluster(&mut self, turn: u64) -> Option<Vec<Step>> {
+        // Several faults can add up to more than the longest one.
+        let count = if self.subject.longest > FAILOVER { MOST } else { 1 };
+        let steps = match turn % 4 {
+            0 => self.lonely_leader()?,
+            1 => (0..count).filter_map(|index| self.gust(index)).collect(),
+            2 => (0..count).filter_map(|index| self.of_swarm(turn / 4, index)).collect(),
+            _ if self.subject.may_restart && turn % 8 == 7 => self.kill_in_outage()?,
+            _ => {
+                let length = self.length();
+                let has_spare = is_replicated(&self.subject.scenario);
+                self.stop_broker(if has_spare { Action::PowerLoss } else { Action::Crash }, length)?
+            }
+        };
+        Some(self.leaving_a_broker(steps))
+    }
+
+    /// Kafka promises nothing while all brokers are away, and not each client finds its way back from that.
+    fn leaving_a_broker(&self, mut steps: Vec<Step>) -> Vec<Step> {
+        let brokers = self.subject.scenario.cluster.brokers;
+        let mut away = 0;
+        steps.retain(|step| {
+            let count = u32::from(step.action.cost() != Cost::Nothing);
+            let fits = count == 0 || away == 0 || away + count < brokers;
+            away += count;
+            fits
+        });
+        steps
+    }
+
+    /// The first fault changes which requests follow, so the others come at times.
+    fn moment_of(&mut self, index: u64) -> Option<Moment> {
+        let time = if index > 0 { self.time() } else { None };
+        time.map(Moment::Time).or_else(|| self.moment())
+    }
+
+    /// Hits the broker that gets a write, or else a commit or any request.
+    fn at_broker(&mut self, is_early: bool, action: Action) -> Option<Episode> {
+        let (api, nth) = [&WRITES[..], &WORK, &self.subject.apis()].into_iter().find_map(|apis| self.request(apis))?;
+        Some(vec![Moment::Request(api, if is_early { nth.div_ceil(4) } else { nth }).step(action)])
+    }
+
+    pub(crate) fn stop_broker(&mut self, stop: fn(NodeDown) -> Action, down: Duration) -> Option<Episode> {
+        self.at_broker(false, stop(node_down(Target::EventNode, down.into())))
+    }
+
+    /// The clients still reach a broker that the others replace. It begins early, so that the input outlasts that change.
+    fn lonely_leader(&mut self) -> Option<Episode> {
+        if self.subject.scenario.cluster.brokers < 2 {
+            return self.stop_broker(Action::Crash, SHORT);
+        }
+        let lasts = self.length().max(FAILOVER).min(self.subject.longest);
+        self.at_broker(true, steps::partition([Target::EventNode, Target::Rest], lasts.into()))
+    }
+
+    /// Work piles up in the application, and then it dies.
+    fn kill_in_outage(&mut self) -> Option<Episode> {
+        let at = self.time()?;
+        let length = self.length();
+        let later = at + Duration::from_millis(self.dice.between(1, length.min(FAILOVER).as_millis() as u64));
+        let outage = Moment::Time(at).step(Action::Isolate(node_fault(Target::AnyBroker, length.into())));
+        Some(vec![outage, Moment::Time(later.min(self.subject.scenario.run.duration.0)).step(kill())])
+    }
+
+    fn gust(&mut self, index: u64) -> Option<Step> {
+        let moment = self.moment_of(index)?;
+        let longest = (self.length() * 2).min(self.subject.longest);
+        let aimed = Aimed {
+            scenario: &self.subject.scenario,
+            has_event_node: moment.has_node(),
+            apis: self.subject.apis(),
+            longest,
+            // Before transaction version 2, a late request can end or join the next transaction (KAFKA-17754).
+            may_delay_requests: !self.subject.uses(EndTxn),
+        };
+        Some(moment.step(aimed.draw(&mut self.dice)))
+    }
+
+    /// The swarm's words take turns. Neighbors in its list are alike, so a run takes distant ones.
+    fn of_swarm(&mut self, turn: u64, index: u64) -> Option<Step> {
+        let moment = self.moment_of(index)?;
+        let length = self.length();
+        let words = transient::words();
+        let node = if moment.has_node() { Target::EventNode } else { Target::AnyBroker };
+        let word = words[(turn as usize + index as usize * words.len().div_ceil(MOST as usize)) % words.len()];
+        let action = transient::draw(word, &self.subject.scenario, node, length, &mut self.dice)?;
+        Some(moment.step(action))
+    }
+}

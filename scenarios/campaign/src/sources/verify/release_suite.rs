@@ -1,0 +1,271 @@
+//! The runs of a verification, in order. Fresh draws follow them.
+//!
+//! Each regression and catalog scenario runs with one seed, except for the tags `slow` and `fails-on-purpose`. In
+//! scenarios/catalog/release, each folder has its own number of seeds. The suite counts runs instead of time, so a faster machine
+//! gives the same answer. Deadlines are never extended. A run that finishes but is inconclusive is retried with up to
+//! three other seeds.
+
+use super::removed_conditions::RemovedConditions;
+use super::{Index, kafka};
+use crate::engine::{Demands, Named, Part, Plan, Record, Source, interleaved, seed_of};
+use crate::sources::corpus::Search;
+use crate::sources::swarm;
+use broker_types::planted::Bug;
+use scenarios_application::Finished;
+use scenarios_file::{CatalogEntry, Software, kept_names};
+use scenarios_spec::RunSpec;
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The folders of kept scenarios, each with its part and the number of seeds on our broker.
+const KEPT: [(&str, Part, usize); 4] =
+    [("guards", Part::Catalog, 6), ("dense", Part::Catalog, 2), ("storms", Part::Swarm, 8), ("draws", Part::Swarm, 3)];
+/// The scenarios that reach the most states for their cost, best first. `cargo xtask order` writes the list.
+const FIRST: &str = include_str!("../../../../catalog/release/first.txt");
+/// The runs that must be equal in two processes: on our broker, and on Apache Kafka.
+const COMPARED: [usize; 2] = [10, 3];
+/// No kept scenario has an upgrade. These draws find a failure of one in ten with a probability of 95 %.
+const UPGRADE_DRAWS: usize = 30;
+/// The runs with a corpus on our broker.
+const CORPUS_RUNS: u64 = 300;
+const RETRIES: u64 = 3;
+
+type Runs = Vec<(Part, String)>;
+
+pub struct Set {
+    software: Software,
+    campaign: u64,
+    bug: Option<Bug>,
+    /// By name, with the swarm.
+    scenarios: BTreeMap<String, Named>,
+    runs: Runs,
+    /// The number of scenarios that this broker cannot run.
+    left_out: usize,
+    /// It chooses the fresh draws.
+    pub search: Option<Arc<Search>>,
+    index: Mutex<Index>,
+    order: kafka::Order,
+    removed: Option<RemovedConditions>,
+}
+
+fn of_part<T: ToString>(part: Part, names: impl IntoIterator<Item = T>) -> Runs {
+    names.into_iter().map(|name| (part, name.to_string())).collect()
+}
+
+/// The regressions come first.
+fn catalog() -> Runs {
+    let entries = scenarios_file::list_catalog().into_iter();
+    let (regressions, others): (Vec<CatalogEntry>, Vec<_>) = entries
+        .filter(|entry| entry.is_default() && !entry.fails_on_purpose())
+        .partition(|entry| entry.is_in("regressions"));
+    let [regressions, others] = [regressions, others].map(|entries| interleaved(entries.into_iter()));
+    [of_part(Part::Regressions, regressions), of_part(Part::Catalog, others)].concat()
+}
+
+/// The most productive scenarios come first, so that most faulty builds fail early. The kept scenarios are cheaper than
+/// the catalog, so all their seeds follow.
+fn on_own_broker() -> Runs {
+    let round = |nth: usize| {
+        let folders = KEPT.iter().filter(|(.., seeds)| nth < *seeds);
+        folders.flat_map(|(folder, part, _)| of_part(*part, kept_names(folder))).collect::<Runs>()
+    };
+    let rounds = (0..).map(round).take_while(|runs| !runs.is_empty());
+    let mut rest: Runs = rounds.chain([catalog(), of_part(Part::Catalog, kept_names("long"))]).flatten().collect();
+
+    let mut runs = Runs::new();
+    for first in FIRST.lines() {
+        if let Some(position) = rest.iter().position(|(_, name)| name == first) {
+            runs.push(rest.remove(position));
+        }
+    }
+    runs.append(&mut rest);
+    runs
+}
+
+fn for_upgrade() -> Runs {
+    let has_upgrade = |name: &str| {
+        scenarios_file::find(name).is_some_and(|loaded| loaded.scenario.actions().any(|action| action.is_upgrade()))
+    };
+    let written = catalog().into_iter().filter(|(_, name)| has_upgrade(name));
+    written.chain(of_part(Part::Swarm, [swarm::NAME; UPGRADE_DRAWS])).collect()
+}
+
+impl Set {
+    /// The shipped index orders the runs until `index` is complete. Most branches keep their hashes in another version.
+    pub fn new(software: &Software, index: Index, campaign: u64, bug: Option<Bug>) -> Self {
+        let order = match &software.apache {
+            Some(_) if software.has_upgrade() => kafka::Order::default(),
+            Some(_) if index.is_complete() => kafka::Order::new(software, &index),
+            Some(_) => kafka::Order::new(software, &Index::shipped()),
+            None => kafka::Order::default(),
+        };
+        let mut runs = match &software.apache {
+            None => on_own_broker(),
+            Some(_) if software.has_upgrade() => for_upgrade(),
+            Some(_) => of_part(Part::Catalog, order.names()),
+        };
+
+        let mut scenarios = BTreeMap::from([(swarm::NAME.to_owned(), Named::swarm().on(software))]);
+        for (_, name) in &runs {
+            scenarios.entry(name.clone()).or_insert_with(|| {
+                let scenario = scenarios_file::find(name).expect("it was listed").scenario;
+                Named { scenario, named: name.clone(), flags: Vec::new() }.on(software)
+            });
+        }
+        let all = scenarios.len();
+        scenarios.retain(|_, named| named.is_swarm() || scenarios_spec::refusals(software, &named.scenario).is_empty());
+        runs.retain(|(_, name)| scenarios.contains_key(name));
+
+        let compared = COMPARED[usize::from(software.apache.is_some())];
+        let sample = runs.iter().step_by((runs.len() / compared).max(1)).take(compared).map(|(_, name)| name);
+        runs.extend(of_part(Part::Determinism, sample));
+        let left_out = all - scenarios.len() + order.left_out;
+        Set {
+            software: software.clone(),
+            campaign,
+            bug,
+            scenarios,
+            runs,
+            left_out,
+            search: None,
+            index: index.into(),
+            order,
+            removed: None,
+        }
+    }
+
+    /// Repeats the first runs on the baseline, to watch the conditions that the patch has removed.
+    pub fn watch_removed_conditions(&mut self, baseline: &Software) {
+        self.removed = RemovedConditions::new(&self.software, baseline);
+    }
+
+    /// See [`Named::run_to_end`].
+    pub fn run_to_end(&mut self) {
+        self.scenarios.values_mut().for_each(Named::run_to_end);
+    }
+
+    pub fn demands(&self) -> Demands {
+        let software = scenarios_spec::node_software(&self.software, None, Default::default());
+        let checks = checker::CHECKS.iter().filter(|check| software.behavior().turns_off(check.id).is_none());
+        let parts = (0..self.needed()).map(|k| self.run(k).map_or(Part::Swarm, |(part, _)| *part));
+        Demands {
+            runs: parts.collect(),
+            checks: checks.map(|check| check.id.to_owned()).collect(),
+            left_out: self.left_out as u64,
+            removed_places: self.removed.as_ref().map(|removed| removed.places.clone()).unwrap_or_default(),
+            ..Demands::default()
+        }
+    }
+
+    /// The number of runs that a pass needs.
+    pub fn needed(&self) -> u64 {
+        self.runs.len() as u64 + self.search.as_ref().map_or(0, |search| search.round().unwrap_or(CORPUS_RUNS))
+    }
+
+    /// A plan with each scenario once. The set decides their order.
+    pub fn plan(&self) -> Plan {
+        Plan {
+            scenarios: self.scenarios.values().cloned().collect(),
+            campaign: self.campaign,
+            runs: Some(self.needed()),
+            shard: (0, 1),
+            jobs: 1,
+            bug: self.bug,
+            compare: true,
+            settings: Vec::new(),
+            seed: None,
+            crash_points: Vec::new(),
+            needs_each: false,
+        }
+    }
+
+    /// Keeps what the runs have recorded, and returns the file.
+    ///
+    /// # Errors
+    /// The cache cannot be written.
+    pub fn save_index(&self, baseline: &str) -> std::io::Result<std::path::PathBuf> {
+        self.index.lock().unwrap_or_else(PoisonError::into_inner).save(baseline)
+    }
+
+    fn run(&self, k: u64) -> Option<&(Part, String)> {
+        self.runs.get(usize::try_from(k).ok()?)
+    }
+
+    fn name_of(&self, k: u64) -> &str {
+        self.run(k).map_or(swarm::NAME, |(_, name)| name)
+    }
+
+    /// The search of a fresh draw, and its number there.
+    fn guided(&self, k: u64) -> Option<(&Search, u64)> {
+        self.search.as_deref().zip(k.checked_sub(self.runs.len() as u64))
+    }
+}
+
+impl Source for Set {
+    fn spec(&self, k: u64) -> RunSpec {
+        if let Some((search, k)) = self.guided(k) {
+            return search.spec(k);
+        }
+        let mut spec = self.scenarios[self.name_of(k)].spec(seed_of(self.campaign, k), self.bug);
+        spec.add_crashes_at_change(self.order.crashes(k));
+        spec
+    }
+
+    fn follow_up(
+        &self,
+        record: &mut Record,
+        spec: &RunSpec,
+        run: &dyn Fn(RunSpec) -> io::Result<Record>,
+    ) -> io::Result<()> {
+        if let Some(removed) = &self.removed
+            && record.k < kafka::DIRECTED as u64
+            && let Some(twin) = removed.run_for(spec)
+        {
+            removed.add(record, &run(twin)?);
+        }
+        Ok(())
+    }
+
+    fn complete(&self, record: &mut Record, spec: &RunSpec, run: Option<Finished>) {
+        let k = record.k;
+        record.drawn = self.name_of(k) == swarm::NAME;
+        if !record.drawn && !record.branches.is_empty() {
+            self.index.lock().unwrap_or_else(PoisonError::into_inner).add(record);
+        }
+        record.branches = Vec::new();
+
+        if let Some((search, own)) = self.guided(k) {
+            record.k = own;
+            search.complete(record, spec, run);
+            record.k = k;
+        }
+    }
+
+    fn is_compared(&self, k: u64) -> bool {
+        matches!(self.run(k), Some((Part::Determinism, _)))
+    }
+
+    fn retries(&self, k: u64) -> u64 {
+        if self.name_of(k) == swarm::NAME { 0 } else { RETRIES }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_set_has_exact_deadlines_and_only_fresh_draws_have_overtime() {
+        let set = Set::new(&Software::default(), Index::default(), 1, None);
+        assert_eq!(set.left_out, 0);
+        assert!((0..set.needed()).all(|k| !set.spec(k).scenario.run.overtime));
+        assert!(set.spec(set.needed()).scenario.run.overtime);
+    }
+
+    #[test]
+    fn the_listed_scenarios_exist_and_run_first() {
+        let runs = on_own_broker();
+        assert!(FIRST.lines().eq(runs.iter().take(FIRST.lines().count()).map(|(_, name)| name)));
+    }
+}

@@ -1,0 +1,195 @@
+//! The scenarios of a campaign: by name, folder and tag, and once for each value of `--compare`.
+
+use crate::arguments::{Common, ExploreArgs, SettingArgs};
+use crate::commands::{INVALID_FILE, NOTHING_SELECTED, USAGE, color};
+use crate::inputs::selection::load_scenario;
+use crate::inputs::settings::Settings;
+use crate::inputs::{folders, simulated_application};
+use scenarios_application::simulated::Application;
+use scenarios_campaign::engine::{Named, interleaved};
+use scenarios_campaign::sources::swarm;
+use scenarios_file::Software;
+use std::path::Path;
+use std::process::ExitCode;
+
+/// Loads the named scenarios, or all scenarios of the catalog that should pass and are not slow.
+pub(crate) fn select(names: &[String], common: &Common) -> Result<Vec<Named>, ExitCode> {
+    let catalog: Vec<String>;
+    let names = if names.is_empty() {
+        let entries = scenarios_file::list_catalog().into_iter();
+        let passing = entries.filter(|entry| entry.is_default() && !entry.fails_on_purpose());
+        catalog = interleaved(passing);
+        &catalog
+    } else {
+        names
+    };
+    let named = |name: &String| {
+        if name == swarm::NAME {
+            return Ok(Named::swarm());
+        }
+        let loaded = load_scenario(name, color(common))?;
+        Ok(Named { scenario: loaded.scenario, named: name.clone(), flags: Vec::new() })
+    };
+    names.iter().map(named).collect()
+}
+
+fn load_for(application: &Application, name: &str, common: &Common) -> Result<Named, ExitCode> {
+    Ok(Named {
+        scenario: simulated_application::load(name, application, common)?.scenario,
+        named: name.to_owned(),
+        flags: Vec::new(),
+    })
+}
+
+fn refuse(why: &str, code: u8) -> ExitCode {
+    eprintln!("trial: {why}");
+    ExitCode::from(code)
+}
+
+/// Replaces a folder of files, or of the catalog, by its scenarios. An empty name stands for the whole catalog.
+fn expand(name: &str, tags: &[String]) -> Result<Vec<String>, ExitCode> {
+    if name == swarm::NAME || scenarios_file::find(name).is_some() || Path::new(name).is_file() {
+        return Ok(vec![name.to_owned()]);
+    }
+    if Path::new(name).is_dir() {
+        let files = folders::files_below(name.as_ref(), &is_scenario)
+            .map_err(|error| refuse(&format!("{name}: {error}"), INVALID_FILE))?;
+        if files.is_empty() {
+            return Err(refuse(&format!("{name} has no scenario files"), NOTHING_SELECTED));
+        }
+        return Ok(files.iter().map(|file| file.display().to_string()).collect());
+    }
+    let mut entries = scenarios_file::list_catalog();
+    entries.retain(|entry| name.is_empty() || entry.is_in(name));
+    if entries.is_empty() {
+        return Ok(vec![name.to_owned()]);
+    }
+    let is_left_out = |tag: &String| ["slow", "fails-on-purpose"].contains(&tag.as_str()) && !tags.contains(tag);
+    Ok(interleaved(entries.into_iter().filter(|entry| !entry.tags.iter().any(is_left_out))))
+}
+
+/// Leaves out the files of other tools. A file that cannot be read counts, so that its error is shown.
+fn is_scenario(path: &Path) -> bool {
+    let is_foreign = || {
+        let text = path
+            .metadata()
+            .ok()
+            .filter(|file| file.len() <= scenarios_file::MAX_FILE_BYTES as u64)
+            .and_then(|_| std::fs::read_to_string(path).ok());
+        let table = text.and_then(|text| text.parse::<toml::Table>().ok());
+        table.is_some_and(|table| {
+            !["name", "topic", "workload", "step", "nemesis"].iter().any(|key| table.contains_key(*key))
+        })
+    };
+    path.extension().is_some_and(|extension| extension == "toml") && !is_foreign()
+}
+
+pub(super) fn select_with_settings(
+    args: &ExploreArgs,
+    application: Option<&Application>,
+    common: &Common,
+) -> Result<Vec<Named>, ExitCode> {
+    if args.storms && application.is_none() {
+        return with_settings(vec![Named::storms()], (&args.settings, None), &|_| true);
+    }
+    if application.is_some() && args.scenarios.is_empty() && args.tags.is_empty() && !args.swarm {
+        return Err(refuse("name the scenarios for the command, or let `hunt --simulated` generate the faults", USAGE));
+    }
+    let all = [if args.swarm { swarm::NAME } else { "" }.to_owned()];
+    let names = if args.scenarios.is_empty() { &all[..] } else { &args.scenarios };
+    let names = names.iter().map(|name| expand(name, &args.tags)).collect::<Result<Vec<_>, _>>()?.concat();
+    let mut scenarios = match application {
+        Some(application) => names.iter().map(|name| load_for(application, name, common)).collect::<Result<_, _>>()?,
+        None if names.is_empty() => Vec::new(),
+        None => select(&names, common)?,
+    };
+    scenarios.retain(|one| args.tags.is_empty() || one.scenario.tags.iter().any(|tag| args.tags.contains(tag)));
+    if let Some(application) = application {
+        scenarios
+            .iter_mut()
+            .try_for_each(|one| simulated_application::adapt(&mut one.scenario, &one.named, application, common))?;
+    }
+    if scenarios.is_empty() {
+        return Err(refuse(
+            "no scenario has such a tag; `trial scenario list` shows those of the catalog",
+            NOTHING_SELECTED,
+        ));
+    }
+    let Some((key, values)) = &args.compare else {
+        let typed: &[String] = &args.scenarios;
+        return with_settings(scenarios, (&args.settings, application), &|scenario| typed.contains(&scenario.named));
+    };
+    if scenarios.len() > 1 {
+        return Err(refuse("--compare takes one scenario", USAGE));
+    }
+    let mut variants = Vec::new();
+    for (letter, value) in ('a'..).zip(values) {
+        let (mut settings, mut variant) = (args.settings.clone(), scenarios.clone());
+        settings.set.push(format!("{key}={value}"));
+        variant = with_settings(variant, (&settings, application), &|_| true)?;
+        // Reports and folders tell scenarios apart by their names.
+        let name = &mut variant[0].scenario.name;
+        *name = format!(
+            "{name:.50}-{letter}-{:.20}",
+            value.to_ascii_lowercase().replace(|one: char| !one.is_ascii_alphanumeric(), "-")
+        );
+        variants.extend(variant);
+    }
+    Ok(variants)
+}
+
+/// Leaves out the scenarios that this broker cannot run, and says so.
+fn runnable(
+    mut scenarios: Vec<Named>,
+    software: &Software,
+    is_typed: &dyn Fn(&Named) -> bool,
+) -> Result<Vec<Named>, ExitCode> {
+    // Any other scenario would only test the older version.
+    let is_idle = |one: &Named| {
+        software.has_upgrade() && !one.is_swarm() && !one.scenario.actions().any(|action| action.is_upgrade())
+    };
+    if let Some(one) = scenarios.iter().find(|one| is_idle(one) && (is_typed(one) || scenarios.iter().all(is_idle))) {
+        return Err(refuse(
+            &format!("{} upgrades no node; add a step `rolling-upgrade`, or remove --upgrade-to", one.named),
+            USAGE,
+        ));
+    }
+    if let idle @ 1.. = scenarios.extract_if(.., |one| is_idle(one)).count() {
+        eprintln!("note: left out, because no node is upgraded: {}", reports::text::counted(idle as u64, "scenario"));
+    }
+
+    let all = scenarios.len();
+    scenarios.retain(|one| is_typed(one) || scenarios_spec::refusals(software, &one.scenario).is_empty());
+    let why = format!(
+        "`{} run NAME {}` says why",
+        scenarios_program::shell::program(),
+        software.flags().iter().map(|flag| scenarios_program::shell::quote(flag)).collect::<Vec<_>>().join(" ")
+    );
+    if scenarios.is_empty() {
+        return Err(refuse(&format!("this broker can run none of the scenarios; {why}"), NOTHING_SELECTED));
+    }
+    if scenarios.len() < all {
+        eprintln!("note: {} of {all} scenarios do not apply to this broker; {why}", all - scenarios.len());
+    }
+    Ok(scenarios.into_iter().map(|one| one.on(software)).collect())
+}
+
+fn with_settings(
+    scenarios: Vec<Named>,
+    (args, application): (&SettingArgs, Option<&Application>),
+    is_typed: &dyn Fn(&Named) -> bool,
+) -> Result<Vec<Named>, ExitCode> {
+    let settings = Settings::read_for(args, application)?;
+    let mut scenarios = runnable(scenarios, &settings.software, is_typed)?;
+    for one in scenarios.iter_mut().filter(|one| one.is_swarm() && !settings.flags.is_empty()) {
+        let why = "the swarm generates its own clients, topics and sizes; remove --set and --max-memory, and give the settings of brokers to --config";
+        let kept = settings.kept_by_swarm()?.filter(|_| args.max_memory.is_none()).ok_or_else(|| refuse(why, USAGE))?;
+        (one.scenario.cluster.config, one.flags) = (kept.clone(), settings.flags.clone());
+        settings.describe(&mut one.scenario);
+    }
+    for one in scenarios.iter_mut().filter(|one| !one.is_swarm()) {
+        settings.apply(&one.named, &mut one.scenario, None)?;
+        one.flags.clone_from(&settings.flags);
+    }
+    Ok(scenarios)
+}

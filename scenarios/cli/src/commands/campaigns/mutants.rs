@@ -1,0 +1,162 @@
+//! `trial mutants`.
+
+use super::explore::execute::signal_code;
+use super::explore::jobs_for;
+use super::signals::signals;
+use crate::arguments::{Common, Format, MutantsArgs, Progress, SettingArgs};
+use crate::commands::{TRY_AGAIN, color, progress, refuse};
+use crate::inputs::selection::load_scenario;
+use crate::inputs::settings::Settings;
+use reports::text::counted;
+use scenarios_apache::{Apache, Mutant};
+use scenarios_campaign::engine::{Named, in_parallel};
+use scenarios_campaign::mutants::{Campaign, Report, Selection, Store};
+use scenarios_file::NO_MUTANT;
+use scenarios_runner::bench::real_time;
+use std::io::{self, Write};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::mpsc::RecvTimeoutError;
+use std::time::Duration;
+
+const PROGRESS_EVERY: Duration = Duration::from_secs(30);
+
+/// How the work of a phase is spread over the cores, and when it ends early.
+struct Pace {
+    jobs: usize,
+    /// In real time.
+    deadline: Option<Duration>,
+    received: Arc<AtomicUsize>,
+    prints_progress: bool,
+}
+
+impl Pace {
+    /// Passes each result to `store`. A signal ends the phase at once, because only finished work is stored.
+    fn run<I: Send + Sync + 'static, T: Send + 'static>(
+        &self,
+        noun: &str,
+        items: Vec<I>,
+        work: impl Fn(&I) -> io::Result<T> + Send + Sync + 'static,
+        store: &mut dyn FnMut(T) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let count = items.len() as u64;
+        let is_late = || self.deadline.is_some_and(|deadline| real_time() >= deadline);
+        let stop = Arc::new(AtomicBool::new(is_late()));
+        let results = in_parallel(self.jobs, Some(count), &stop, move |index| work(&items[index as usize]));
+
+        let mut done = 0;
+        let mut printed = real_time();
+        while signal_code(&self.received).is_none() {
+            match results.recv_timeout(Duration::from_millis(100)) {
+                Ok(result) => {
+                    store(result?)?;
+                    done += 1;
+                }
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => break,
+            }
+            stop.store(is_late(), Ordering::Relaxed);
+            if self.prints_progress && real_time() >= printed + PROGRESS_EVERY {
+                printed = real_time();
+                eprintln!("{done} of {}", counted(count, noun));
+            }
+        }
+        stop.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+}
+
+fn scenarios(args: &MutantsArgs, settings: &Settings, common: &Common) -> Result<Vec<Named>, ExitCode> {
+    if args.scenarios.is_empty() {
+        return Ok(scenarios_campaign::sources::verify::kafka_scenarios(&settings.software));
+    }
+
+    let mut all: Vec<Named> = Vec::new();
+    for named in &args.scenarios {
+        let mut scenario = load_scenario(named, color(common))?.scenario;
+        settings.apply(named, &mut scenario, None)?;
+        if all.iter().all(|earlier| earlier.named != *named) {
+            all.push(Named { scenario, named: named.clone(), flags: Vec::new() });
+        }
+    }
+    Ok(all)
+}
+
+/// Returns the chosen mutants.
+fn execute(
+    args: &MutantsArgs,
+    campaign: &Arc<Campaign>,
+    choose: &dyn Fn(&Store) -> Vec<Mutant>,
+    pace: &Pace,
+    store: &mut Store,
+) -> io::Result<Vec<Mutant>> {
+    // The choice of mutants depends on all control runs, so --time does not end those.
+    let unlimited = Pace { deadline: None, received: pace.received.clone(), ..*pace };
+    let shared = campaign.clone();
+    let missing = campaign.missing_controls(&store.results);
+    unlimited.run("scenario", missing, move |index| shared.run_control(*index), &mut |run| store.add_control(run))?;
+    if signal_code(&pace.received).is_some() {
+        return Ok(Vec::new());
+    }
+
+    let chosen = choose(store);
+    let (shard, of) = args.shard.unwrap_or((0, 1));
+    let own = chosen.iter().skip(shard as usize).step_by(of as usize);
+    let is_open = |mutant: &&Mutant| args.per_mutant != Some(0) && !store.results.is_decided(campaign, mutant);
+    let open: Vec<Mutant> = own.filter(is_open).cloned().collect();
+
+    let shared = campaign.clone();
+    let results = store.results.clone();
+    pace.run("mutant", open, move |mutant| shared.test(mutant, &results), &mut |outcome| store.add_outcome(outcome))?;
+    Ok(chosen)
+}
+
+pub(crate) fn mutants(args: &MutantsArgs, common: &Common) -> Result<ExitCode, ExitCode> {
+    let tuning = &args.broker.tuning;
+    if args.broker.kafka.is_none() || tuning.no_agent || tuning.upgrade_to.is_some() {
+        return Err(refuse("`mutants` needs --kafka, and takes neither --no-agent nor --upgrade-to"));
+    }
+    let mut given = SettingArgs::default();
+    given.broker = args.broker.clone();
+    let named = given.broker.tuning.mutant.replace(NO_MUTANT.to_owned());
+    let settings = Settings::read(&given)?;
+    let kafka = Apache::of(&settings.software).expect("--kafka was given");
+
+    let selection = Selection { classes: args.classes.clone(), sample: args.sample };
+    let all = kafka.mutants().and_then(|all| selection.of_classes(all)).map_err(|why| refuse(&why))?;
+    let only = named.map(|name| Mutant::find(&name, &all).cloned()).transpose().map_err(|why| refuse(&why))?;
+    let scenarios = scenarios(args, &settings, common)?;
+    let pace = Pace {
+        jobs: jobs_for(args.jobs, scenarios.iter().map(|named| &named.scenario)),
+        deadline: args.time.map(|time| real_time().saturating_add(time)),
+        received: signals(),
+        prints_progress: progress(common) != Progress::None,
+    };
+    let campaign = Arc::new(Campaign::new(kafka, scenarios, args.campaign, args.per_mutant, args.hang_after));
+    let opened = Store::open(&args.out, &campaign, args.shard.unwrap_or((0, 1)));
+    let mut store = opened.map_err(|error| refuse(&error.to_string()))?;
+
+    let choose = |store: &Store| {
+        selection.choose(only.as_ref().map_or(&all, std::slice::from_ref), &store.results, args.campaign)
+    };
+    let chosen = execute(args, &campaign, &choose, &pace, &mut store).map_err(|error| {
+        eprintln!("trial: {error}");
+        ExitCode::from(TRY_AGAIN)
+    })?;
+    if let Some(code) = signal_code(&pace.received) {
+        eprintln!("note: {} has the finished runs, and the same command continues", args.out.display());
+        return Ok(ExitCode::from(code));
+    }
+    if let Some(mutant) = only.as_ref().filter(|_mutant| chosen.is_empty()) {
+        eprintln!("note: no passing scenario reaches {}", mutant.name);
+    }
+
+    let report = Report::new(&all, &chosen, &store.results);
+    match common.format {
+        Format::Json => outln!("{:#}", report.json()),
+        _ if common.quiet => out!("{}", report.summary()),
+        _ => out!("{}", report.text(common.verbose || only.is_some(), common.verbose || args.sample.is_some())),
+    }
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,8 @@
+//! The commands that do one run, or that work on its folder.
+
+pub(crate) mod pack;
+pub(crate) mod replay;
+pub(crate) mod report;
+pub(crate) mod run;
+pub(crate) mod serve;
+pub(crate) mod shrink;

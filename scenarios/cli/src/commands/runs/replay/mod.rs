@@ -1,0 +1,149 @@
+//! `trial replay`.
+
+mod files;
+mod inspection;
+mod looks;
+mod past;
+
+use crate::arguments::{BrokerArgs, Common, ReplayArgs, parse_time};
+use crate::commands::{INCONCLUSIVE, INVALID_FILE, STALE, color, refuse};
+use crate::inputs::run_folder::{Folder, Recorded, folder_of};
+use crate::inputs::simulated_application;
+use past::Past;
+use scenarios_application::Finished;
+use scenarios_application::simulated::Application;
+use scenarios_host::machine::Machine;
+use scenarios_host::machine::bundle::Bundle;
+use scenarios_program::shell::{program, quote};
+use scenarios_runner::phases::Options;
+use scenarios_spec::RunSpec;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Runs a recorded run again. If it gets another one, says where the two start to differ, and why they may.
+pub(crate) fn replay(args: &ReplayArgs, common: &Common) -> Result<ExitCode, ExitCode> {
+    let (folder, at) = moment_of(&args.run);
+    let (path, until) = (args.bundle.clone().unwrap_or(folder_of(&folder)), args.until.or(at));
+    let bundle = args.bundle.as_deref().map(read_bundle).transpose()?;
+    if bundle.is_none() && path.is_file() {
+        return Err(refuse(&format!("{} is not the folder of a run; name a bundle with --bundle", path.display())));
+    }
+    let folder = Folder { path: &path, bundle: bundle.as_ref() };
+    let mut recorded = Recorded::load(folder)?;
+    if until.is_some() && recorded.has_guests() {
+        return Err(refuse("--until and @TIME do not apply to a run with a command"));
+    }
+
+    // What the user has typed.
+    let command = (if bundle.is_some() { "replay --bundle" } else { "replay" }, &*path);
+    let broker = BrokerArgs { kafka: args.kafka.clone(), tuning: args.tuning.clone(), ..BrokerArgs::default() };
+    let broker = recorded.broker(command, broker)?;
+    let typed = recorded.typed_application(command, &args.users, (&args.programs, &args.command), bundle.as_deref())?;
+    let plan = looks::Plan::new(&args.looks, recorded.scenario(), typed.as_ref(), args.kafka.is_some())?;
+
+    // The same on the machine of the recorded run.
+    let mut application = typed.clone();
+    let past = Past::restore(folder, &recorded, application.as_mut())?;
+    let machine = past.as_ref().map(Past::machine).unwrap_or_default();
+    match &bundle {
+        Some(bundle) => recorded.use_software(past::software_of_bundle(&path, bundle, &broker)?),
+        None => recorded.choose_broker_on(&machine, command, broker)?,
+    }
+    let spec = spec_on(&machine, &recorded, application, until)?;
+    let (mut run, first_look) = plan.run(&spec)?;
+    if past.is_some() {
+        // `trial run` would see this machine as it is.
+        run.report.reproduce = own_line(command, &spec, typed.as_ref());
+    }
+
+    // A shorter run ends differently by definition.
+    let difference = recorded.difference(&run.report, &run.checkpoints).filter(|_| until.is_none());
+    let Some(how) = difference else {
+        super::run::print(&run.report, common, color(common));
+        let shortened = until.map(|until| {
+            format!(
+                "clients and faults ended at {}, so what follows is not the recorded run",
+                reports::text::moment(until)
+            )
+        });
+        let notes = shortened.into_iter().chain(past.iter().filter(|_| until.is_none()).flat_map(Past::notes));
+        notes.filter(|_| !common.quiet).for_each(|note| eprintln!("note: {}", broker_types::OneLine(&note)));
+        let is_complete = plan.finish(&spec, first_look, common)?;
+        return Ok(ExitCode::from(if is_complete { run.report.exit_code() } else { INCONCLUSIVE }));
+    };
+
+    let causes = recorded.causes(&run.report, past.as_ref().map(|past| past.causes(&spec)));
+    // A changed program can need files and variables that the record hides, and its verdict must not come from that.
+    if past.is_some() && bundle.is_none() && typed.is_some() {
+        run = spec_on(&Machine::default(), &recorded, typed, None)?.run(&Options::default());
+    }
+    super::run::print(&run.report, common, color(common));
+    plan.abandon(first_look, common);
+    report_difference(&recorded, &path, &how, &causes, &run);
+    Ok(ExitCode::from(STALE))
+}
+
+fn read_bundle(path: &Path) -> Result<Arc<Bundle>, ExitCode> {
+    sim_guest::probe().map_err(|why| refuse(&why.to_string()))?;
+    Bundle::read(path).map(Arc::new).map_err(|error| {
+        eprintln!("trial: {}: {error}", path.display());
+        ExitCode::from(INVALID_FILE)
+    })
+}
+
+fn spec_on(
+    machine: &Machine,
+    recorded: &Recorded,
+    application: Option<Application>,
+    until: Option<Duration>,
+) -> Result<RunSpec, ExitCode> {
+    let application = application.map(|application| simulated_application::set_up(application, machine)).transpose()?;
+    Ok(RunSpec { machine: machine.clone(), ..recorded.spec(application, until)? })
+}
+
+/// This command without its passwords, and without the options that look inside.
+fn own_line((verb, path): (&str, &Path), spec: &RunSpec, typed: Option<&Application>) -> String {
+    let until = spec.until.map(|until| format!("--until={}ms", until.as_millis()));
+    // The record has these two.
+    let broker = spec
+        .scenario
+        .cluster
+        .software
+        .flags()
+        .into_iter()
+        .filter(|flag| flag != "--cold-jvm" && flag != "--derive-facts");
+    let flags = broker.chain(until).fold(String::new(), |line, flag| format!("{line} {}", quote(&flag)));
+    let command = typed.map(|typed| typed.options.typed(&typed.command)).unwrap_or_default();
+    format!("{} {verb} {}{flags}{command}", program(), scenarios_program::shell::quote_path(path))
+}
+
+fn report_difference(recorded: &Recorded, path: &Path, how: &str, causes: &[String], run: &Finished) {
+    eprintln!("trial: this is not the recorded run: {how}");
+    for cause in causes {
+        eprintln!("       {}", broker_types::OneLine(cause));
+    }
+    if causes.is_empty() || scenarios_program::version::commit() != Some(recorded.commit()) {
+        eprintln!(
+            "       the seed is only valid for the build that wrote {} (commit {})",
+            path.display(),
+            recorded.commit()
+        );
+    }
+    if recorded.has_guests() && run.report.exit_code() == 0 {
+        eprintln!(
+            "       one seed that passes does not prove a fix; the report of a failure has the line \"Test a fix\""
+        );
+    }
+}
+
+/// Splits `FOLDER@12.3s`.
+fn moment_of(run: &Path) -> (PathBuf, Option<Duration>) {
+    let text = run.to_string_lossy();
+    let parts = text.rsplit_once('@').filter(|_| !run.exists());
+    match parts.and_then(|(folder, at)| Some((folder, parse_time(at).ok()?))) {
+        Some((folder, at)) => (folder.into(), Some(at)),
+        None => (run.to_owned(), None),
+    }
+}

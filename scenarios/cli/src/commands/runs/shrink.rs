@@ -1,0 +1,151 @@
+//! `trial shrink`.
+
+use super::run::load_or_draw;
+use crate::arguments::{Common, Format, GuestArgs, Progress, ShrinkArgs};
+use crate::commands::campaigns::explore::jobs_for;
+use crate::commands::campaigns::signals::signals;
+use crate::commands::{INCONCLUSIVE, NOTHING_SELECTED, USAGE, color, progress};
+use crate::inputs::run_folder::{Recorded, SCENARIO, folder_of};
+use crate::inputs::selection::selected_bug;
+use crate::inputs::settings::Settings;
+use crate::inputs::simulated_application;
+use scenarios_application::simulated::Application;
+use scenarios_campaign::shrink::{FILE, Job, NotShrunk, Shrunk, Size};
+use scenarios_file::Scenario;
+use scenarios_spec::RunSpec;
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+/// Without a terminal, the status is printed when the size changes, and otherwise after this many runs.
+const PLAIN_EVERY: u32 = 25;
+
+pub(crate) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode> {
+    let (args, mut application) = with_stored_run(args)?;
+    let args = &args;
+    let bug = selected_bug(args.bug.as_deref())?;
+    let (scenario, seed) = failing_run(args, application.as_ref(), common)?;
+    application.iter_mut().for_each(simulated_application::mark_complete);
+    let application = application.map(Arc::new);
+    if let Some(file) = args.out.as_ref().map(|dir| dir.join(FILE)).filter(|file| file.exists()) {
+        return Err(refuse(&format!("{} already exists; choose another folder or omit --out", file.display()), USAGE));
+    }
+    let default_dir = || PathBuf::from(format!("target/trial/{}-{seed:016x}-shrunk", scenario.name));
+    let dir = args.out.clone().unwrap_or_else(default_dir);
+    if application.is_some() {
+        args.out.as_deref().map_or(Ok(()), simulated_application::create_out)?;
+    }
+    let signal = signals();
+    let mut status = Status { progress: progress(common), printed: None, runs_since: 0 };
+    let mut saved = None;
+    let spec = RunSpec { clients: application.into(), bug, ..RunSpec::new(&args.scenario, scenario.clone(), seed) };
+    let job = Job { spec: &spec, jobs: jobs_for(args.jobs, [&scenario].into_iter()), runs: args.runs };
+    let result = scenarios_campaign::shrink::shrink(&job, &mut |best| {
+        // Each improvement is saved, because a second signal ends the process at once.
+        if saved.replace(best.scenario.clone()).as_ref() != Some(&best.scenario) && best.save(&dir).is_err() {
+            return false;
+        }
+        status.print(best);
+        signal.load(Ordering::Relaxed) == 0
+    });
+    if status.progress == Progress::Auto {
+        eprint!("\r\x1b[K");
+    }
+    let shrunk = result.map_err(|why| {
+        let code = if why == NotShrunk::Passes { NOTHING_SELECTED } else { INCONCLUSIVE };
+        refuse(&format!("{} with seed {seed:016x}: {why}", scenario.name), code)
+    })?;
+    let file =
+        shrunk.save(&dir).map_err(|error| refuse(&format!("cannot write to {}: {error}", dir.display()), USAGE))?;
+    match common.format {
+        Format::Json => outln!("{:#}", shrunk.json(&file)),
+        _ if common.quiet => outln!("{}", file.display()),
+        _ => outln!("{}", shrunk.text(&file)),
+    }
+    match signal.load(Ordering::Relaxed) {
+        0 => Ok(()),
+        number => Err(u8::try_from(128 + number).map_or(ExitCode::FAILURE, ExitCode::from)),
+    }
+}
+
+/// Whether the argument is the folder of a run, and not a scenario.
+pub(crate) fn names_a_run(named: &str) -> bool {
+    folder_of(named.as_ref()).is_dir()
+        && named != scenarios_campaign::sources::swarm::NAME
+        && scenarios_file::find(named).is_none()
+}
+
+/// Replaces the folder of a run by its scenario, its seed and its bug. Also returns the application.
+fn with_stored_run(args: &ShrinkArgs) -> Result<(ShrinkArgs, Option<Application>), ExitCode> {
+    if !names_a_run(&args.scenario) {
+        return Ok((args.clone(), simulated_application::optional(&args.guests)?));
+    }
+    let folder = folder_of(args.scenario.as_ref());
+    let recorded = Recorded::load(&folder)?;
+    let (seed, bug) = recorded
+        .seed_and_bug()
+        .ok_or_else(|| refuse("this run had an application; `trial hunt` shrinks its faults", USAGE))?;
+    let scenario = folder.join(SCENARIO).to_string_lossy().into_owned();
+    let GuestArgs { hosts, programs, command, .. } = &args.guests;
+    if let Some(flag) = args.guests.given().filter(|flag| *flag != "--user" || !recorded.has_guests()) {
+        return Err(refuse(&format!("the folder of a run has its options; remove {flag}"), USAGE));
+    }
+    let application = recorded.application(("shrink", &folder), &hosts.users, (programs, command))?;
+    let mut settings = args.settings.clone();
+    settings.broker = recorded.broker(("shrink", &folder), settings.broker)?;
+    let args = ShrinkArgs {
+        settings,
+        scenario,
+        seed: args.seed.or(Some(seed)),
+        bug: args.bug.as_deref().or(bug).map(str::to_owned),
+        ..args.clone()
+    };
+    Ok((args, application))
+}
+
+/// The scenario with the settings of the command line, and its seed.
+fn failing_run(
+    args: &ShrinkArgs,
+    application: Option<&Application>,
+    common: &Common,
+) -> Result<(Scenario, u64), ExitCode> {
+    let no_seed = || refuse("shrinking needs the seed of a failing run; add --seed", USAGE);
+    let settings = Settings::read_for(&args.settings, application)?;
+    let mut scenario = match application {
+        Some(application) => simulated_application::scenario(&args.scenario, application, common)?.scenario,
+        None => load_or_draw(&args.scenario, args.seed, &settings, color(common))?.scenario,
+    };
+    // Without a seed, the swarm has drawn a random one.
+    let own_seed = scenario.run.seed.filter(|_| args.scenario != scenarios_campaign::sources::swarm::NAME);
+    let seed = args.seed.or(own_seed).ok_or_else(no_seed)?;
+    settings.apply(&args.scenario, &mut scenario, None)?;
+    Ok((scenario, seed))
+}
+
+fn refuse(why: &str, code: u8) -> ExitCode {
+    eprintln!("trial: {why}");
+    ExitCode::from(code)
+}
+
+struct Status {
+    progress: Progress,
+    printed: Option<Size>,
+    runs_since: u32,
+}
+
+impl Status {
+    fn print(&mut self, best: &Shrunk) {
+        let line = format!("shrinking · {} · {}", best.size(), best.effort());
+        self.runs_since += 1;
+        match self.progress {
+            Progress::Auto => eprint!("\r\x1b[K{line}"),
+            Progress::Plain if self.printed != Some(best.size()) || self.runs_since >= PLAIN_EVERY => {
+                (self.printed, self.runs_since) = (Some(best.size()), 0);
+                eprintln!("{line}");
+            }
+            Progress::Plain | Progress::None => {}
+        }
+    }
+}

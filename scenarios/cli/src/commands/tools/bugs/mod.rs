@@ -1,0 +1,185 @@
+//! `trial bugs`: historic bugs, planted one at a time.
+
+mod runs;
+mod score;
+mod search;
+
+use crate::arguments::{BugsCommand, Common, Format, Progress, wrapped};
+use crate::commands::{VIOLATED, progress};
+use crate::inputs::selection::{bug_named, selected_bug};
+use broker_types::planted::BUILT_IN;
+use checker::{CheckOutcome, Verdict};
+use reports::CheckLine;
+use reports::text::counted;
+use scenarios_campaign::engine::{Campaign, Done, Ending, Named, Plan, Summary};
+use scenarios_runner::phases::Options;
+use scenarios_runner::planted_bugs::{PLANTED_BUGS, PlantedBug};
+use serde_json::{Value, json};
+use std::io::Write;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+pub(crate) fn bugs(command: &BugsCommand, common: &Common) -> ExitCode {
+    let done = match command {
+        BugsCommand::List => Ok(list(common)),
+        BugsCommand::Show { id } => bug_named(id).map(|bug| show(PlantedBug::of(bug), common)),
+        BugsCommand::Score(args) => score::score(args, common),
+        BugsCommand::Run { id, seeds } => bug_named(id).and_then(|bug| find(PlantedBug::of(bug), *seeds, common)),
+    };
+    done.unwrap_or_else(|code| code)
+}
+
+fn value(planted: &PlantedBug) -> Value {
+    json!({
+        "id": planted.bug.id(),
+        "section": planted.section,
+        "title": planted.title,
+        "origin": planted.origin,
+        "scenario": planted.scenario,
+        "check": planted.check,
+        // Measured only by `bugs run`.
+        "found": null,
+        "seeds_to_detection": null,
+        "cpu_seconds_to_detection": null,
+        "share_of_1000": null,
+    })
+}
+
+fn list(common: &Common) -> ExitCode {
+    if common.format == Format::Json {
+        outln!("{:#}", Value::Array(PLANTED_BUGS.iter().map(value).collect()));
+    } else {
+        for planted in PLANTED_BUGS {
+            outln!("{}  {:<66}  {:<16} {}", planted.bug.id(), planted.title, planted.section, planted.scenario);
+        }
+    }
+    if !BUILT_IN && !common.quiet {
+        eprintln!("This build has no planted bugs; `cargo museum run ID` builds one that has them.");
+    }
+    ExitCode::SUCCESS
+}
+
+fn show(planted: &PlantedBug, common: &Common) -> ExitCode {
+    if common.format == Format::Json {
+        let mut value = value(planted);
+        value["story"] = json!(planted.story);
+        outln!("{value:#}");
+        return ExitCode::SUCCESS;
+    }
+    outln!("{}  {}", planted.bug.id(), planted.title);
+    outln!("{} · {}", planted.section, planted.origin);
+    outln!();
+    for line in wrapped(planted.story, 100) {
+        outln!("{line}");
+    }
+    outln!();
+    if planted.has_scenario() {
+        outln!("The check {} finds it in the scenario {}:", planted.check, planted.scenario);
+    } else {
+        outln!("No scenario was written for it. To search for it with the swarm:");
+    }
+    outln!("cargo museum run {}", planted.bug.id());
+    ExitCode::SUCCESS
+}
+
+/// Runs the bug's scenario until its check fails with a seed that passes without the bug.
+fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, ExitCode> {
+    let bug = selected_bug(Some(planted.bug.id()))?;
+    let named = match scenarios_file::find(planted.scenario) {
+        Some(loaded) => Named { scenario: loaded.scenario, named: planted.scenario.to_owned(), flags: Vec::new() },
+        None => Named::swarm(),
+    };
+    let plan = Arc::new(Plan {
+        needs_each: false,
+        crash_points: Vec::new(),
+        seed: None,
+        settings: Vec::new(),
+        scenarios: vec![named],
+        campaign: 0,
+        runs: Some(seeds),
+        shard: (0, 1),
+        jobs: crate::commands::campaigns::explore::jobs(None),
+        bug,
+        compare: false,
+    });
+    if !common.quiet {
+        eprintln!("{} · {} · up to {}", planted.bug.id(), planted.scenario, counted(seeds, "seed"));
+    }
+    let (summary, found) = search(&plan, planted.has_scenario().then_some(planted.check), progress(common));
+    match common.format {
+        Format::Json => {
+            let mut value = summary.json(&plan, false);
+            value["found"] = json!(found.is_some());
+            value["seeds_to_detection"] = json!(found.as_ref().map(|done| done.k + 1));
+            outln!("{value:#}");
+        }
+        _ => print(planted, &summary, found.as_ref(), common),
+    }
+    Ok(ExitCode::from(if found.is_some() { VIOLATED } else { 0 }))
+}
+
+/// Examines runs in order of their numbers until one finds the bug.
+fn search(plan: &Arc<Plan>, check: Option<&str>, progress: Progress) -> (Summary, Option<Done>) {
+    let mut summary = Summary::default();
+    for done in Campaign::start(plan.clone()).in_order() {
+        summary.take(&done);
+        if is_found(plan, check, &done) {
+            return (summary, Some(done));
+        }
+        if progress == Progress::Auto {
+            eprint!("\r\x1b[K{} of {} seeds", summary.runs, plan.runs.unwrap_or_default());
+        }
+    }
+    (summary, None)
+}
+
+/// Whether `check` fails in this run and the same seed passes without the bug. Other checks may find the bug in more seeds;
+/// this one shows its consequence for users. With `None`, any check counts.
+fn is_found(plan: &Plan, check: Option<&str>, done: &Done) -> bool {
+    let Ending::Judged(report) = &done.ending else { return false };
+    let is_violated =
+        |line: &CheckLine| check.is_none_or(|check| line.id == check) && line.outcome == CheckOutcome::Violation;
+    if !report.checks.iter().any(is_violated) {
+        return false;
+    }
+    let (named, seed) = plan.run(done.k);
+    named.spec(seed, None).run(&Options::default()).report.verdict == Verdict::Pass
+}
+
+fn print(planted: &PlantedBug, summary: &Summary, found: Option<&Done>, common: &Common) {
+    let id = planted.bug.id();
+    let Some(done) = found else {
+        outln!("{id} was not found in {} of {}", counted(summary.runs, "run"), planted.scenario);
+        return;
+    };
+    let check = if planted.has_scenario() { planted.check.to_owned() } else { done.check() };
+    outln!("{id} was found in run {} of {} by {check}", done.k + 1, planted.scenario);
+    outln!("The same seed without the bug: pass");
+    if let Ending::Judged(report) = &done.ending
+        && !common.quiet
+    {
+        outln!();
+        out!("{}", reports::terminal::render(report, crate::commands::color(common), common.verbose));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wrapping_a_story_keeps_every_word() {
+        for planted in PLANTED_BUGS {
+            let lines = wrapped(planted.story, 60);
+            assert!(lines.iter().all(|line| line.len() <= 60));
+            assert_eq!(lines.join(" "), planted.story.split_whitespace().collect::<Vec<_>>().join(" "));
+        }
+    }
+
+    #[test]
+    #[cfg(not(feature = "planted-bugs"))]
+    fn a_build_without_planted_bugs_refuses_them() {
+        assert!(selected_bug(None).is_ok());
+        assert!(selected_bug(Some("R01")).is_err() && selected_bug(Some("nonsense")).is_err());
+    }
+}

@@ -1,0 +1,13 @@
+//! Turns arguments, and the files that they name, into scenarios, settings and applications.
+
+pub(crate) mod corpus;
+pub(crate) mod folders;
+mod input_records;
+pub(crate) mod known_failures;
+pub(crate) mod real_time_application;
+pub(crate) mod run_folder;
+pub(crate) mod selection;
+mod services;
+pub(crate) mod settings;
+pub(crate) mod simulated_application;
+pub(crate) mod stored_report;

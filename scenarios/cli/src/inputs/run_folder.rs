@@ -1,0 +1,421 @@
+//! Reads the folder of a run, and runs it again.
+
+use super::selection::{load_scenario_for, selected_bug};
+use super::simulated_application;
+use crate::arguments::BrokerArgs;
+use crate::commands::{INVALID_FILE, STALE};
+use broker_security::TestUser;
+use reports::RunReport;
+use reports::guests::Inputs;
+use scenarios_application::simulated::{Application, COMMAND_OPTIONS, CommandOptions};
+use scenarios_application::{Finished, MAX_SIZE, RECORDING, Recording};
+use scenarios_campaign::engine::determinism::{first_difference, read_checkpoints};
+use scenarios_file::{ClientKind, Loaded, Scenario, Software};
+use scenarios_host::machine::bundle::Bundle;
+use scenarios_host::machine::{MACHINE, Machine, Record};
+use scenarios_runner::phases::Options;
+use scenarios_spec::folder::CHECKPOINTS;
+use scenarios_spec::stored::{SPEC, StoredClients, StoredSpec};
+use scenarios_spec::{ClientSpec, RunSpec};
+use serde_json::Value;
+use sim::trace::Checkpoint;
+use std::fs::File;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub(crate) use scenarios_runner::logs::{COMMAND_LOG as LOG, KAFKA_LOG};
+pub(crate) use scenarios_spec::folder::{PAGE, RESULTS, SCENARIO, TEXT, TIMELINE, save_page};
+
+/// The largest text file of a folder that is read.
+const MAX_TEXT_MIB: u64 = 256;
+
+const FORCED: &str = "one of the runs is not repeatable, because a thread was switched out by force";
+
+/// What is needed to run it again.
+pub(crate) struct Recorded {
+    /// Without its bug, its application and its Apache Kafka.
+    spec: RunSpec,
+    /// The file of the scenario and its text.
+    source: (String, String),
+    /// The id of the planted bug.
+    bug: Option<String>,
+    /// The commit of the build that wrote the folder.
+    commit: String,
+    /// In hex.
+    fingerprint: String,
+    checkpoints: Vec<Checkpoint>,
+    /// The options of a command that ran inside the world, and what its run depended on.
+    guests: Option<(CommandOptions, Inputs)>,
+    has_forced_switch: bool,
+    /// The object `kafka` of its results; null for our broker.
+    kafka: Value,
+}
+
+/// Where the files of a run are.
+#[derive(Clone, Copy)]
+pub(crate) struct Folder<'a> {
+    pub(crate) path: &'a Path,
+    /// The content of `path`, if that is a bundle.
+    pub(crate) bundle: Option<&'a Arc<Bundle>>,
+}
+
+impl<'a, P: AsRef<Path> + ?Sized> From<&'a P> for Folder<'a> {
+    fn from(path: &'a P) -> Self {
+        Folder { path: path.as_ref(), bundle: None }
+    }
+}
+
+impl Folder<'_> {
+    pub(crate) fn has(self, name: &str) -> bool {
+        self.bundle.map_or_else(|| self.path.join(name).exists(), |bundle| bundle.file_of_run(name).is_ok())
+    }
+}
+
+/// The folder of a run, also if `path` is one of the reports in it.
+pub(crate) fn folder_of(path: &Path) -> PathBuf {
+    match path.parent().filter(|_| [PAGE, TEXT, RESULTS, TIMELINE].iter().any(|name| path.ends_with(name))) {
+        Some(folder) if folder.as_os_str().is_empty() => ".".into(),
+        folder => folder.unwrap_or(path).to_owned(),
+    }
+}
+
+fn read_guests(folder: Folder<'_>, results: &Value) -> Result<(CommandOptions, Inputs), ExitCode> {
+    let inputs =
+        serde_json::from_value(results["guests"]["inputs"].clone()).map_err(|error| invalid(folder, RESULTS, error))?;
+    let options = CommandOptions::decode(&read_bytes(folder, COMMAND_OPTIONS)?)
+        .map_err(|why| invalid(folder, COMMAND_OPTIONS, why))?;
+    Ok((options, inputs))
+}
+
+/// The further flags in the object `kafka` of a run's results, for a shell. They are only printed, and never applied.
+fn tuning_flags(kafka: &Value) -> String {
+    let words = kafka["flags"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    words.fold(String::new(), |line, word| format!("{line} {}", scenarios_program::shell::quote(word)))
+}
+
+fn read_spec(folder: Folder<'_>, results: &Value) -> Result<StoredSpec, ExitCode> {
+    if !folder.has(SPEC) {
+        return Ok(StoredSpec::of_older_folder(folder.path, results));
+    }
+    serde_json::from_str(read_text(folder, SPEC)?.trim_start_matches('\u{feff}'))
+        .map_err(|error| invalid(folder, SPEC, error))
+}
+
+fn read_recording(folder: Folder<'_>) -> Result<Recording, ExitCode> {
+    let mut bytes = Vec::new();
+    let read = open(folder, RECORDING)?.take(2 * MAX_SIZE).read_to_end(&mut bytes).map_err(|error| error.to_string());
+    read.and_then(|_| Recording::decode(&bytes)).map_err(|why| invalid(folder, RECORDING, why))
+}
+
+/// Prints why a file of a folder cannot be used, and returns the exit code.
+pub(crate) fn invalid<'a>(folder: impl Into<Folder<'a>>, name: &str, why: impl std::fmt::Display) -> ExitCode {
+    eprintln!("trial: {}: {name}: {why}", folder.into().path.display());
+    ExitCode::from(INVALID_FILE)
+}
+
+/// Opens a file of a folder. Devices and pipes are refused, because they may never end.
+pub(crate) fn open<'a>(folder: impl Into<Folder<'a>>, name: &str) -> Result<File, ExitCode> {
+    let folder = folder.into();
+    if let Some(bundle) = folder.bundle {
+        return bundle.file_of_run(name).map_err(|error| invalid(folder, name, error));
+    }
+    let path = folder.path.join(name);
+    if path.exists() && !path.is_file() {
+        return Err(invalid(folder, name, "it is not a regular file"));
+    }
+    File::open(path).map_err(|error| invalid(folder, name, error))
+}
+
+pub(crate) fn read_bytes(folder: Folder<'_>, name: &str) -> Result<Vec<u8>, ExitCode> {
+    let mut file = open(folder, name)?.take((MAX_TEXT_MIB << 20) + 1);
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes).map_err(|error| invalid(folder, name, error))?;
+    if file.limit() == 0 {
+        return Err(invalid(folder, name, format!("it has more than {MAX_TEXT_MIB} MiB")));
+    }
+    Ok(bytes)
+}
+
+pub(crate) fn read_text<'a>(folder: impl Into<Folder<'a>> + Copy, name: &str) -> Result<String, ExitCode> {
+    std::io::read_to_string(&read_bytes(folder.into(), name)?[..]).map_err(|error| invalid(folder, name, error))
+}
+
+pub(crate) fn read_record(folder: &Path) -> Result<Record, ExitCode> {
+    Record::decode(&read_text(folder, MACHINE)?).map_err(|why| invalid(folder, MACHINE, why))
+}
+
+pub(crate) fn read_results<'a>(folder: impl Into<Folder<'a>> + Copy) -> Result<Value, ExitCode> {
+    let text = read_text(folder, RESULTS)?;
+    serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| invalid(folder, RESULTS, error))
+}
+
+impl Recorded {
+    /// Reads the folder of a run.
+    ///
+    /// # Errors
+    /// The exit code, after the error was printed.
+    pub(crate) fn load<'a>(folder: impl Into<Folder<'a>>) -> Result<Self, ExitCode> {
+        let folder = folder.into();
+        let results = read_results(folder)?;
+        let text = |key: &str| results.get(key).and_then(Value::as_str);
+        let (Some(_), Some(fingerprint)) = (text("seed"), text("fingerprint")) else {
+            return Err(invalid(folder, RESULTS, "it has no seed or no fingerprint"));
+        };
+        let stored = read_spec(folder, &results)?;
+        let seed =
+            u64::from_str_radix(&stored.seed, 16).map_err(|_| invalid(folder, "its seed", "expected 16 hex digits"))?;
+        let (clients, guests) = match stored.clients {
+            StoredClients::Workloads => (ClientSpec::Workloads, None),
+            StoredClients::Simulated => (ClientSpec::Workloads, Some(read_guests(folder, &results)?)),
+            StoredClients::Recorded => (ClientSpec::Recorded(read_recording(folder)?.into()), None),
+        };
+
+        let kind = guests.as_ref().map_or(clients.kind(), |(options, _)| ClientKind::Guests(options.instances));
+        let packed = folder.bundle.map(|_| open(folder, SCENARIO)).transpose()?;
+        let file =
+            packed.as_ref().map_or(folder.path.join(SCENARIO), sim_guest::path_of_open).to_string_lossy().into_owned();
+        let Loaded { mut scenario, text: source, .. } = load_scenario_for(kind, &file, false)?;
+        // Up to 7e3fd76, the file of a folder had all features, also those that its Kafka lacked. Our broker has them all.
+        if results["kafka"]["flags"].is_null() {
+            scenario.cluster.required = Default::default();
+        }
+        let in_catalog = scenarios_file::find(&scenario.name).filter(|found| found.scenario == scenario);
+        scenario.cluster.software.is_derived = stored.derives_facts;
+        scenario.cluster.given = stored.given.unwrap_or_default();
+
+        let named = match clients {
+            ClientSpec::Recorded(_) => folder.path.to_string_lossy().into_owned(),
+            _ if in_catalog.is_some() => scenario.name.clone(),
+            _ => file.clone(),
+        };
+        Ok(Recorded {
+            spec: RunSpec { clients, from_wire: stored.from_wire, ..RunSpec::new(&named, scenario, seed) },
+            source: in_catalog.map_or((file, source), |found| (found.file, found.text)),
+            bug: stored.bug,
+            commit: text("commit").unwrap_or("unknown").to_owned(),
+            fingerprint: fingerprint.to_owned(),
+            checkpoints: read_checkpoints(&read_text(folder, CHECKPOINTS)?),
+            kafka: results["kafka"].clone(),
+            guests,
+            has_forced_switch: results["guests"]["repeatable"] == false,
+        })
+    }
+
+    pub(crate) fn scenario(&self) -> &Scenario {
+        &self.spec.scenario
+    }
+
+    /// The file of the scenario: in the catalog, or in the folder of the run.
+    pub(crate) fn file(&self) -> &str {
+        &self.source.0
+    }
+
+    /// The seed and the planted bug. `None` if the run had outside clients, so that these do not decide it.
+    pub(crate) fn seed_and_bug(&self) -> Option<(u64, Option<&str>)> {
+        (!matches!(self.spec.clients, ClientSpec::Recorded(_))).then_some((self.spec.seed, self.bug.as_deref()))
+    }
+
+    pub(crate) fn has_guests(&self) -> bool {
+        self.guests.is_some()
+    }
+
+    pub(crate) fn inputs(&self) -> Option<&Inputs> {
+        self.guests.as_ref().map(|(_, inputs)| inputs)
+    }
+
+    /// A command of `trial` for this run, with all that its folder may not choose.
+    pub(crate) fn line_to_type(&self, (verb, folder): (&str, &Path)) -> String {
+        use scenarios_program::shell::{program, quote, quote_path};
+        let kafka = self.kafka["version"]
+            .as_str()
+            .map(|version| format!(" --kafka {}{}", quote(version), tuning_flags(&self.kafka)));
+        let command = self.guests.as_ref().map(|(options, inputs)| options.typed(&inputs.command));
+        format!(
+            "{} {verb} {}{}{}",
+            program(),
+            quote_path(folder),
+            kafka.unwrap_or_default(),
+            command.unwrap_or_default()
+        )
+    }
+
+    /// The arguments for the run's broker, with the Apache Kafka that the user has typed. `verb` is the command of `trial`.
+    ///
+    /// # Errors
+    /// The exit code, after the error was printed. Without `--kafka`, that has the line to type.
+    pub(crate) fn broker(&self, (verb, folder): (&str, &Path), typed: BrokerArgs) -> Result<BrokerArgs, ExitCode> {
+        if !self.kafka["version"].is_string() || typed.kafka.is_some() {
+            return Ok(BrokerArgs {
+                derive_facts: self.spec.scenario.cluster.software.is_derived,
+                cold_jvm: self.kafka["warm_jvm"] == false,
+                ..typed
+            });
+        }
+        let why = "this run had Apache Kafka, which only runs if you name its version or its folder";
+        Err(crate::commands::refuse(&format!(
+            "{why}. Read this line before you run it:\n       {}",
+            self.line_to_type((verb, folder))
+        )))
+    }
+
+    /// Lets later runs use that broker.
+    pub(crate) fn choose_broker_on(
+        &mut self,
+        machine: &Machine,
+        command: (&str, &Path),
+        typed: BrokerArgs,
+    ) -> Result<(), ExitCode> {
+        let software = super::settings::software_on(machine, &self.broker(command, typed)?)?;
+        if let Some(why) = scenarios_spec::refusals(&software, &self.spec.scenario).first() {
+            return Err(invalid(command.1, SCENARIO, why));
+        }
+        self.use_software(software);
+        Ok(())
+    }
+
+    pub(crate) fn use_software(&mut self, software: Software) {
+        self.spec.scenario.cluster.software = software;
+    }
+
+    fn changes_of_kafka(&self, later: &RunReport) -> Vec<String> {
+        let now = reports::run_json(later)["kafka"].take();
+        let parts = [
+            ("version", "the version of Apache Kafka"),
+            ("jars", "the hash of its jars"),
+            ("upgrade_jars", "the hash of the jars of --upgrade-to"),
+            ("java", "the version of Java"),
+        ];
+        let changed = parts.into_iter().filter(|(key, _)| self.kafka[key] != now[key]).map(|(key, what)| {
+            let [before, after] = [&self.kafka, &now].map(|kafka| kafka[key].as_str().unwrap_or("none"));
+            format!("{what} was {before}, and is {after}")
+        });
+        let is_forced = [&self.kafka, &now].iter().any(|kafka| kafka["repeatable"] == false);
+        let flags = tuning_flags(&self.kafka);
+        let tuned = (flags != tuning_flags(&now)).then(|| {
+            format!(
+                "the recorded run had{}",
+                if flags.is_empty() { " no --patch, --jvm-option or --kafka-log" } else { &flags }
+            )
+        });
+        changed.chain(tuned).chain(is_forced.then(|| FORCED.to_owned())).collect()
+    }
+
+    /// Why a later run of guests can differ from the recorded one, in phrases. `of_machine` are those that a replay could not restore.
+    pub(crate) fn causes(&self, later: &RunReport, of_machine: Option<Vec<String>>) -> Vec<String> {
+        let mut causes = self.changes_of_kafka(later);
+        let Some(((options, inputs), later)) = self.guests.as_ref().zip(later.timeline.guests.as_ref()) else {
+            return [causes, of_machine.unwrap_or_default()].concat();
+        };
+        causes.extend(match of_machine {
+            Some(others) => [inputs.typed_changes(&later.inputs), others].concat(),
+            None => inputs.changes(&later.inputs),
+        });
+        if self.has_forced_switch || later.has_forced_switch {
+            causes.push(FORCED.to_owned());
+        }
+        if causes.is_empty() {
+            let unknown = if options.users.is_empty() { "" } else { "; a password may have" };
+            causes.push(format!(
+                "the command, its files, its variables and the CPU's features have not changed{unknown}"
+            ));
+        }
+        causes
+    }
+
+    /// The run's application with the command that the user has typed; `None` if it had none. `verb` is the command of `trial`.
+    ///
+    /// # Errors
+    /// The exit code, after the error was printed. Without a command, that has the line to type.
+    pub(crate) fn application(
+        &self,
+        command: (&str, &Path),
+        users: &[TestUser],
+        typed: simulated_application::Typed<'_>,
+    ) -> Result<Option<Application>, ExitCode> {
+        self.typed_application(command, users, typed, None)?
+            .map(|typed| simulated_application::set_up(typed, &Machine::default()))
+            .transpose()
+    }
+
+    /// The same before its setups have run.
+    pub(crate) fn typed_application(
+        &self,
+        (verb, folder): (&str, &Path),
+        users: &[TestUser],
+        typed @ (programs, command): simulated_application::Typed<'_>,
+        bundle: Option<&Bundle>,
+    ) -> Result<Option<Application>, ExitCode> {
+        let has_programs = !command.is_empty() || programs.file().is_some();
+        let Some((options, _)) = &self.guests else {
+            let why =
+                format!("{} had no command inside the simulation; remove `-- COMMAND` and its flags", folder.display());
+            return if !has_programs && programs.check.line.is_none() && users.is_empty() {
+                Ok(None)
+            } else {
+                Err(crate::commands::refuse(&why))
+            };
+        };
+        let why = match () {
+            () if !has_programs && options.system.is_some() => {
+                "this run had a system, which only runs if you name its file"
+            }
+            () if !has_programs => "this run had a command, which only runs if you type it",
+            () if options.check.is_some() && programs.check.line.is_none() => {
+                "this run had a check, which only runs if you type it"
+            }
+            () if !users.iter().map(|user| &user.name).eq(&options.users) => "--user must name the users of this run",
+            () => {
+                let application = simulated_application::with_options(options.clone(), users, typed, bundle)?;
+                return simulated_application::check_services(self.scenario(), self.file(), &application)
+                    .map(|()| Some(application));
+            }
+        };
+        let line = self.line_to_type((verb, folder));
+        Err(crate::commands::refuse(&format!("{why}. Read this line before you run it:\n       {line}")))
+    }
+
+    pub(crate) fn commit(&self) -> &str {
+        &self.commit
+    }
+
+    /// The text of that file.
+    pub(crate) fn text(&self) -> &str {
+        &self.source.1
+    }
+
+    /// Runs it again. Fails if this build does not run it as the recorded one did.
+    ///
+    /// # Errors
+    /// The exit code, after the error was printed.
+    pub(crate) fn run_unchanged(&self, folder: &Path, capture: Option<PathBuf>) -> Result<RunReport, ExitCode> {
+        if self.guests.is_some() {
+            let why = "this needs the run's command again, which only `trial replay FOLDER -- COMMAND` starts";
+            return Err(crate::commands::refuse(&format!("{}: {why}", folder.display())));
+        }
+        if !self.kafka.is_null() {
+            let why = "this needs Apache Kafka again, which only `trial replay FOLDER --kafka VERSION` starts";
+            return Err(crate::commands::refuse(&format!("{}: {why}", folder.display())));
+        }
+        let Finished { report, checkpoints, .. } =
+            self.spec(None, None)?.run(&Options { capture, ..Options::default() });
+        let Some(how) = self.difference(&report, &checkpoints) else { return Ok(report) };
+        eprintln!("trial: this build runs the seed differently than the one that wrote {}: {how}", folder.display());
+        eprintln!("       check out the same commit ({}), or run the seed again: {}", self.commit, report.reproduce);
+        Err(ExitCode::from(STALE))
+    }
+
+    /// The run with the application that the user has typed, up to `until` if that is earlier.
+    pub(crate) fn spec(&self, application: Option<Application>, until: Option<Duration>) -> Result<RunSpec, ExitCode> {
+        let clients = application.map_or(self.spec.clients.clone(), |typed| ClientSpec::Simulated(Arc::new(typed)));
+        Ok(RunSpec { clients, until, bug: selected_bug(self.bug.as_deref())?, ..self.spec.clone() })
+    }
+
+    /// Where the new run starts to differ from the recorded one; `None` if they are the same.
+    pub(crate) fn difference(&self, report: &RunReport, checkpoints: &[Checkpoint]) -> Option<String> {
+        let is_same = format!("{:032x}", report.fingerprint) == self.fingerprint;
+        (!is_same).then(|| first_difference(&self.checkpoints, checkpoints))
+    }
+}

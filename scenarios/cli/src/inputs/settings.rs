@@ -1,0 +1,215 @@
+//! `--set`, `--config`, `--max-memory` and `--kafka`.
+
+use crate::arguments::{BrokerArgs, SettingArgs};
+use crate::commands::{INVALID_FILE, USAGE};
+use scenarios_apache::{Apache, Unavailable};
+use scenarios_application::simulated::Application;
+use scenarios_file::{Bytes, Config, MAX_FILE_BYTES, Overrides, Scenario};
+use scenarios_file::{Software, Tuning};
+use scenarios_host::machine::Machine;
+use scenarios_runner::phases::{MAX_MEMORY, refused_workloads, unmet_needs};
+use std::io::Error;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+pub(crate) struct Settings {
+    no_agent: bool,
+    run_to_end: bool,
+    crashes_at_change: Vec<u32>,
+    overrides: Overrides,
+    max_memory: Bytes,
+    pub(crate) software: Software,
+    /// The arguments that give another `trial run` the same settings, apart from the broker.
+    pub(crate) flags: Vec<String>,
+}
+
+impl Settings {
+    /// # Errors
+    /// The exit code, after the error was printed.
+    pub(crate) fn read(args: &SettingArgs) -> Result<Self, ExitCode> {
+        Self::read_for(args, None)
+    }
+
+    /// The brokers in the application's Compose file count as one more file of `--config`.
+    pub(crate) fn read_for(args: &SettingArgs, application: Option<&Application>) -> Result<Self, ExitCode> {
+        let (mut overrides, mut flags) = (Overrides::default(), Vec::new());
+        for assignment in &args.set {
+            overrides.set(assignment).map_err(|why| refuse("--set", &[why], USAGE))?;
+            flags.extend(["--set".to_owned(), assignment.clone()]);
+        }
+        for name in add_files(&mut overrides, args, application)? {
+            flags.extend(["--config".to_owned(), if name.starts_with('-') { format!("./{name}") } else { name }]);
+        }
+        if let Some(limit) = args.max_memory {
+            flags.extend(["--max-memory".to_owned(), limit.to_string()]);
+        }
+        flags.extend(args.run_to_end.then(|| "--run-to-end".to_owned()));
+        flags.extend(args.crash_at_change.iter().flat_map(|nth| ["--crash-at-change".to_owned(), nth.to_string()]));
+        let software = software(&args.broker)?;
+        if let Some((kafka, newer)) = Apache::of(&software).and_then(|kafka| Some((kafka.clone(), kafka.newer()?))) {
+            let dropped: Vec<&str> =
+                overrides.file_keys().iter().map(String::as_str).filter(|key| kafka.drops(key)).collect();
+            let line = format!("Apache Kafka {} has dropped these settings: {}", newer.version, dropped.join(", "));
+            print("warning", "--config", (!dropped.is_empty()).then_some(line).as_slice());
+        }
+        Ok(Settings {
+            overrides,
+            max_memory: args.max_memory.unwrap_or(MAX_MEMORY),
+            software,
+            flags,
+            no_agent: args.broker.tuning.no_agent,
+            run_to_end: args.run_to_end,
+            crashes_at_change: args.crash_at_change.clone(),
+        })
+    }
+
+    /// The settings of `--config` that each draw of the swarm keeps.
+    ///
+    /// # Errors
+    /// The exit code, after the error was printed.
+    pub(crate) fn kept_by_swarm(&self) -> Result<Option<&Config>, ExitCode> {
+        let Some(kept) = self.overrides.kept_by_swarm() else { return Ok(None) };
+        if scenarios_campaign::sources::swarm::can_keep(&self.software, kept) {
+            return Ok(Some(kept));
+        }
+        let why = "no generated scenario (at most 5 brokers) can run with these settings; try them with `trial run leader-crash`";
+        Err(refuse("--config", &[why.to_owned()], INVALID_FILE))
+    }
+
+    pub(crate) fn describe(&self, scenario: &mut Scenario) {
+        self.overrides.describe(&mut scenario.cluster.given);
+    }
+
+    /// Changes the scenario, and checks that it can run to its end, or up to `until`.
+    ///
+    /// # Errors
+    /// The exit code, after the error was printed.
+    pub(crate) fn apply(&self, named: &str, scenario: &mut Scenario, until: Option<Duration>) -> Result<(), ExitCode> {
+        scenario.cluster.software = self.software.clone();
+        scenario.run.fail_fast &= !self.run_to_end;
+        scenario.add_crashes_at_change(&self.crashes_at_change);
+        if self.overrides.kept_by_swarm().is_some() && is_swarm(named) {
+            // The draw has them already, exactly as in a campaign.
+            self.describe(scenario);
+            return Ok(());
+        }
+
+        if self.no_agent && scenario.steps.iter_mut().any(|step| step.action.thread_delays_mut().is_some()) {
+            return Err(refuse(
+                named,
+                &["its `delays` need the Java agent; remove them, or --no-agent".to_owned()],
+                INVALID_FILE,
+            ));
+        }
+
+        // The user cannot change the settings of the catalog's scenarios.
+        let earlier =
+            if super::selection::is_file(named) { Vec::new() } else { scenarios_file::config_warnings(scenario) };
+        let mut warnings = self.overrides.apply(scenario);
+        warnings.extend(self.overrides.apply_to_clients(scenario).map_err(|why| refuse(named, &[why], USAGE))?);
+        let assumed =
+            warnings.iter().map(|line| reports::AssumptionKind::Setting.decisive(format!("With --set, {line}.")));
+        scenario.cluster.given.assumptions.extend(assumed);
+        warnings.extend(scenarios_file::config_warnings(scenario).into_iter().filter(|line| !earlier.contains(line)));
+        print("warning", named, &warnings);
+        if let Some(kafka) = Apache::of(&self.software)
+            && scenario.cluster.has_store()
+            && let Err(error @ Unavailable { may_pass: true, .. }) = kafka.fetch_plug_ins()
+        {
+            return Err(unavailable("--kafka", error));
+        }
+
+        let mut shortened = scenario.clone();
+        shortened.run.duration.0 = scenario.run.duration.0.min(until.unwrap_or(Duration::MAX));
+        let errors = objections(scenario, &shortened, self.max_memory);
+        if errors.is_empty() { Ok(()) } else { Err(refuse(named, &errors, INVALID_FILE)) }
+    }
+}
+
+/// Reads the files of `--config`, and returns their names.
+fn add_files(
+    overrides: &mut Overrides,
+    args: &SettingArgs,
+    application: Option<&Application>,
+) -> Result<Vec<String>, ExitCode> {
+    let of_compose =
+        application.and_then(|application| application.options.system.clone().zip(application.compose.cluster.clone()));
+    let mut files = Vec::from_iter(of_compose.map(|(name, text)| (name, text.into_bytes())));
+    let implied = files.len();
+    for path in args.configs() {
+        let name = path.display().to_string();
+        let bytes = read_file(path).map_err(|error| refuse(&name, &[error.to_string()], INVALID_FILE))?;
+        files.push((name, bytes));
+    }
+
+    let source = match &files[..] {
+        [] => return Ok(Vec::new()),
+        [(name, _)] => name.as_str(),
+        _ => "--config",
+    };
+    let borrowed: Vec<_> = files.iter().map(|(name, bytes)| (name.as_str(), bytes.as_slice())).collect();
+    print("note", source, &overrides.add_files(&borrowed).map_err(|why| refuse(source, &[why], INVALID_FILE))?);
+    Ok(files.into_iter().skip(implied).map(|(name, _)| name).collect())
+}
+
+/// Why a scenario cannot run. `shortened` is the part of it that will.
+pub(crate) fn objections(scenario: &Scenario, shortened: &Scenario, max_memory: Bytes) -> Vec<String> {
+    let mut errors = unmet_needs(shortened, max_memory);
+    errors.extend(scenarios_runner::cluster::refused_by_nodes(scenario).map(|error| error.to_string()));
+    errors.extend(refused_workloads(scenario));
+    errors.extend(scenarios_spec::refusals(&scenario.cluster.software, scenario));
+    errors
+}
+
+/// # Errors
+/// The exit code, after the error was printed.
+pub(crate) fn software(args: &BrokerArgs) -> Result<Software, ExitCode> {
+    software_on(&Machine::default(), args)
+}
+
+pub(crate) fn software_on(machine: &Machine, args: &BrokerArgs) -> Result<Software, ExitCode> {
+    let Some(given) = &args.kafka else { return Ok(Software { is_derived: args.derive_facts, apache: None }) };
+    software_of(given, &args.tuning.clone().into(), args.cold_jvm, machine)
+        .map_err(|error| unavailable("--kafka", error))
+}
+
+pub(crate) fn unavailable(flag: &str, error: Unavailable) -> ExitCode {
+    refuse(flag, &[error.why], if error.may_pass { crate::commands::TRY_AGAIN } else { USAGE })
+}
+
+pub(crate) fn software_of(
+    given: &str,
+    tuning: &Tuning,
+    is_cold: bool,
+    machine: &Machine,
+) -> Result<Software, Unavailable> {
+    let kafka = Apache::find(given, tuning)?;
+    Ok(Software { is_derived: true, apache: Some(if is_cold { kafka } else { kafka.warmed(machine) }.0) })
+}
+
+/// A file with the name of the swarm wins.
+pub(crate) fn is_swarm(named: &str) -> bool {
+    named == scenarios_campaign::sources::swarm::NAME && !Path::new(named).is_file()
+}
+
+pub(crate) fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
+    let metadata = std::fs::metadata(path)?;
+    // A pipe is not enough, because the run in another process reads the file again.
+    if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES as u64 {
+        return Err(Error::other(format!("expected a regular file of at most {MAX_FILE_BYTES} bytes")));
+    }
+    std::fs::read(path)
+}
+
+pub(crate) fn refuse(source: &str, errors: &[String], code: u8) -> ExitCode {
+    print("trial", source, errors);
+    ExitCode::from(code)
+}
+
+fn print(level: &str, source: &str, lines: &[String]) {
+    for line in lines {
+        let line = format!("{level}: {source}: {line}").replace(char::is_control, " ");
+        eprintln!("{line}");
+    }
+}

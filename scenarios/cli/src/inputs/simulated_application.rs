@@ -1,0 +1,201 @@
+//! The application and the scenario of a command that runs inside the simulated world.
+
+use super::input_records::{copy_flags, goal};
+use super::real_time_application::{check_topics, replace_workloads};
+use super::selection::load_scenario_for;
+use crate::arguments::{ApplicationArgs, Common, GuestArgs, HostArgs, ProgramArgs};
+use crate::commands::refuse;
+use crate::commands::{INVALID_FILE, TRY_AGAIN, color};
+use broker_security::{TestListener, TestUser};
+use scenarios_application::Date;
+use scenarios_application::simulated::{Application, CommandOptions, Compose, ContainerFlags, Member, Role};
+use scenarios_file::{Action, ClientKind, Loaded, Scenario};
+use scenarios_host::machine::Machine;
+use scenarios_host::machine::bundle::Bundle;
+use std::ffi::OsString;
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+/// The programs on the command line: the flags, and the words after `--`.
+pub(crate) type Typed<'a> = (&'a ProgramArgs, &'a [OsString]);
+
+/// Returns `None` without a command.
+///
+/// # Errors
+/// The exit code, after the error was printed.
+pub(crate) fn optional(args: &GuestArgs) -> Result<Option<Application>, ExitCode> {
+    match args.given().or(args.programs.check.line.as_ref().map(|_| "--check")) {
+        _ if !args.command.is_empty() || args.programs.file().is_some() => {
+            application(&args.shared(), &args.hosts, (&args.programs, &args.command)).map(Some)
+        }
+        Some(flag) => Err(refuse(&format!("{flag} needs a command; add `-- COMMAND` at the end"))),
+        None => Ok(None),
+    }
+}
+
+pub(crate) fn application(args: &ApplicationArgs, hosts: &HostArgs, typed: Typed<'_>) -> Result<Application, ExitCode> {
+    if let Some(flag) = hosts.instances.and(typed.0.file_flag()) {
+        let key = if typed.0.compose.is_some() { "scale" } else { "instances" };
+        return Err(refuse(&format!("--instances does not apply to {flag}; give a service the key `{key}`")));
+    }
+    let goal = goal(args, false, typed.0.file().is_some())?;
+    let mut copy_flags = copy_flags(args);
+    copy_flags.extend(typed.0.no_file_flags.then(|| ProgramArgs::COMPLETE.to_owned()));
+    let options = CommandOptions {
+        date: hosts.date.unwrap_or(Date::default_for(goal.feed.as_ref())),
+        instances: hosts.instances.unwrap_or(1),
+        topics: args.topic.clone(),
+        goal,
+        restarts: args.restarts,
+        time_limit: args.time_limit.unwrap_or(CommandOptions::TIME_LIMIT),
+        max_bytes: args.max_size.0,
+        tls: hosts.tls,
+        users: hosts.users.iter().map(|user| user.name.clone()).collect(),
+        copy_flags,
+        system: None,
+        check: None,
+        containers: ContainerFlags::default(),
+    };
+    set_up(with_options(options, &hosts.users, typed, None)?, &Machine::default())
+}
+
+/// The scenario has the settings of the Compose file by now, so the line that repeats a run must not apply them again.
+pub(crate) fn mark_complete(application: &mut Application) {
+    if application.compose.cluster.take().is_some() {
+        application.options.copy_flags.push(ProgramArgs::COMPLETE.to_owned());
+    }
+}
+
+/// Adds the programs, and the folder and the environment of this process.
+pub(crate) fn with_options(
+    mut options: CommandOptions,
+    users: &[TestUser],
+    (programs, command): Typed<'_>,
+    bundle: Option<&Bundle>,
+) -> Result<Application, ExitCode> {
+    sim_guest::probe().map_err(|why| refuse(&format!("{why}\n       {}", in_real_time())))?;
+    TestListener::new(false, users, Path::new("")).map_err(|why| refuse(&format!("--user: {why}")))?;
+    let command: Option<Vec<String>> = command.iter().map(|word| Some(word.to_str()?.to_owned())).collect();
+    let command = command.ok_or_else(|| refuse("the command is not valid UTF-8; put it into a script"))?;
+
+    let (mut members, compose) = match programs.file() {
+        None => (Member::of_command(&command, options.instances), Compose::default()),
+        Some(file) => super::services::read(file, programs, options.system.as_deref(), bundle)?,
+    };
+    if let Some(line) = &programs.check.line {
+        members.pop_if(|last| last.role == Role::Check);
+        members.push(Member::of_check(line).with_brokers_of(&members));
+    }
+    options.goal.has_check = members.last().is_some_and(|last| last.role == Role::Check);
+    options.instances = members.len() as u32 - u32::from(options.goal.has_check);
+    (options.system, options.check) = (programs.file().cloned(), programs.check.line.clone());
+    let ProgramArgs { images, services, .. } = programs.clone();
+    options.containers = ContainerFlags { is_compose: programs.compose.is_some(), images, services };
+
+    let folder = std::env::current_dir().map_err(|error| {
+        eprintln!("trial: cannot find the working folder: {error}");
+        ExitCode::from(TRY_AGAIN)
+    })?;
+    Ok(Application {
+        command,
+        members,
+        compose,
+        system: programs.file().map(|file| folder.join(file).canonicalize().unwrap_or(folder.join(file))),
+        prepared: None,
+        has_agent: false,
+        machine: Machine::default(),
+        environment: environment(),
+        folder: folder.into(),
+        passwords: users.iter().map(|user| user.password.clone()).collect(),
+        options,
+        signal: Arc::default(),
+    })
+}
+
+/// The variables of this process that guests get.
+pub(crate) fn environment() -> Vec<(OsString, OsString)> {
+    // These variables are options of `trial`, or belong to a `trial serve` around it.
+    let is_ours = |name: &str| name.starts_with("TRIAL_") || name.starts_with("KAFKA_TRIAL_");
+    sim_guest::environment(std::env::vars_os().filter(|(name, _)| !is_ours(&name.to_string_lossy())))
+}
+
+/// Runs the setups of its services.
+pub(crate) fn set_up(mut application: Application, machine: &Machine) -> Result<Application, ExitCode> {
+    application.register_secrets();
+    application.set_up(machine).map_err(|error| {
+        eprintln!("trial: cannot keep the result of the setup: {error}");
+        ExitCode::from(TRY_AGAIN)
+    })?;
+    Ok(application)
+}
+
+/// What to do on a machine without guests.
+pub(crate) fn in_real_time() -> String {
+    let program = scenarios_program::shell::program();
+    format!("`{program} serve` and `{program} hunt` without --simulated run your application in real time")
+}
+
+/// Loads a scenario, and puts the application in the place of its workloads.
+pub(crate) fn scenario(named: &str, application: &Application, common: &Common) -> Result<Loaded, ExitCode> {
+    let mut loaded = load(named, application, common)?;
+    adapt(&mut loaded.scenario, named, application, common)?;
+    Ok(loaded)
+}
+
+pub(crate) fn load(named: &str, application: &Application, common: &Common) -> Result<Loaded, ExitCode> {
+    if named == scenarios_campaign::sources::swarm::NAME && !Path::new(named).is_file() {
+        return Err(refuse("the swarm takes no command; `hunt --simulated` injects faults into an application"));
+    }
+    load_scenario_for(ClientKind::Guests(application.options.instances), named, color(common))
+}
+
+pub(crate) fn adapt(
+    scenario: &mut Scenario,
+    named: &str,
+    application: &Application,
+    common: &Common,
+) -> Result<(), ExitCode> {
+    replace_workloads(scenario, (!common.quiet).then_some(named), false);
+    application.add_defaults(scenario);
+    check_services(scenario, named, application)?;
+    check_topics(scenario, &application.options.goal)
+}
+
+/// Refuses a scenario that names a service or an instance which the application lacks.
+pub(crate) fn check_services(scenario: &Scenario, named: &str, application: &Application) -> Result<(), ExitCode> {
+    let count = |name: &str| application.members.iter().filter(|member| member.is_called(name)).count() as u32;
+    let mut known: Vec<&str> = application.members.iter().filter_map(|member| member.service.as_deref()).collect();
+    known.dedup();
+    let has_images = |name: Option<&str>| {
+        let is_meant = |member: &&Member| name.map_or(member.role != Role::Check, |name| member.is_called(name));
+        application.members.iter().filter(is_meant).all(|member| member.image().is_some())
+    };
+
+    for (number, step) in (1..).zip(&scenario.steps) {
+        let why =
+            match (step.services().iter().find(|name| count(name) == 0), step.action.service(), step.action.instance())
+            {
+                (Some(name), ..) if known.is_empty() => {
+                    format!("unknown service `{name}`; only --system and --compose have services")
+                }
+                (Some(name), ..) => format!("unknown service `{name}`; expected one of {}", known.join(", ")),
+                (_, Some(name), Some(instance)) if instance > count(name) => {
+                    format!("`{name}` has no instance {instance}")
+                }
+                (_, None, Some(_)) if !known.is_empty() => "with --system, `instance` needs `service`".to_owned(),
+                (_, name, _) if matches!(step.action, Action::ReplaceCommand(_)) && !has_images(name) => {
+                    "`replace-command` needs a service with an image; name one in `service`".to_owned()
+                }
+                _ => continue,
+            };
+        eprintln!("trial: {named}: step {number}: {}", broker_types::OneLine(&why));
+        return Err(ExitCode::from(INVALID_FILE));
+    }
+    Ok(())
+}
+
+/// Creates the folder for results before the first run. A guest that lists its parent then finds the same names in a later run.
+pub(crate) fn create_out(dir: &Path) -> Result<(), ExitCode> {
+    std::fs::create_dir_all(dir).map_err(|error| refuse(&format!("{}: {error}", dir.display())))
+}
