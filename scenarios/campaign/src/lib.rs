@@ -1,4 +1,4 @@
-//! Looks for failures in many runs, and makes them small.
+//! Runs campaigns, generates their scenarios, and shrinks their failures.
 
 // Its macros for printing do not panic on a closed pipe.
 #[macro_use]
@@ -9,3 +9,4 @@ pub mod engine;
 pub mod mutants;
 pub mod shrink;
 pub mod sources;
+mod stored;

@@ -4,7 +4,53 @@
 #[macro_use]
 extern crate scenarios_program;
 
-pub mod arguments;
-pub mod commands;
+mod arguments;
+mod commands;
+mod error;
 mod inputs;
-pub mod lessons;
+mod lessons;
+
+pub use arguments::Cli;
+
+use arguments::file_flags;
+use arguments::file_flags::FileFlags;
+use broker_types::OneLine;
+use clap::{CommandFactory, FromArgMatches};
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+/// Runs a command line. No other function prints an error, or chooses an exit code.
+#[must_use]
+pub fn main(mut words: Vec<OsString>, version: &'static str) -> ExitCode {
+    let result = match file_flags::insert(&mut words).map(|added| (parse(words, version), added)) {
+        Ok((Ok(cli), _)) => commands::execute(cli),
+        Ok((Err(message), added)) => return ExitCode::from(print_usage(&message, added)),
+        Err(error) => Err(error),
+    };
+    ExitCode::from(match result {
+        Ok(outcome) => outcome.exit_code(),
+        Err(error) => {
+            eprint!("{}", error::text(&error));
+            error::exit_code(&error)
+        }
+    })
+}
+
+fn parse(words: Vec<OsString>, version: &'static str) -> Result<Cli, clap::Error> {
+    match Cli::parse_if_valid(words.iter().cloned()) {
+        Some(cli) => Ok(cli),
+        None => Cli::from_arg_matches(&Cli::command().version(version).try_get_matches_from(words)?),
+    }
+}
+
+/// Prints the help, the version, or a mistake in the command line. Returns the exit code.
+fn print_usage(message: &clap::Error, added: Option<FileFlags>) -> u8 {
+    let _ = message.print();
+    if !message.use_stderr() {
+        return checker::exit::PASS;
+    }
+    if let Some(FileFlags { file, words }) = added {
+        eprintln!("note: {}", OneLine(&format!("{file} adds {}", words.join(" "))));
+    }
+    error::USAGE
+}

@@ -1,6 +1,6 @@
 """Writes an invoice for each order, at least once. With an argument, it makes that mistake.
 
-trial hunt --copies orders:invoices --expect at-least-once -- python billing.py commit-before-flush
+trial hunt --copies orders:invoices -- python billing.py commit-before-flush
 """
 
 import os

@@ -2,8 +2,11 @@
 
 pub mod cache;
 #[cfg(unix)]
+mod error;
 pub mod guard;
 pub mod output;
 pub mod secrets;
 pub mod shell;
 pub mod version;
+
+pub use error::{Error, Result};

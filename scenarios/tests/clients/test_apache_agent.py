@@ -87,7 +87,7 @@ def test_a_campaign_lists_the_changed_methods_that_no_run_executed(tmp_path):
     (tmp_path / "one.toml").write_text(ONE_BROKER)
 
     flags = ["--kafka", NEWEST, "--cold-jvm", "--patch", "patch", "--baseline", NEWEST]
-    code, report, _ = trial(tmp_path, "explore", "one.toml", "--seeds", 1, *flags)
+    code, report, _ = trial(tmp_path, "explore", "one.toml", "--runs", 1, *flags)
     changes = report["changed_methods"]
     assert (code, changes["count"], changes["not_executed"]) == (0, 2, ["kafka.Kafka.unused()"])
 
@@ -102,7 +102,7 @@ def test_a_deadlock_of_an_application_is_reported_with_its_stacks(tmp_path, race
 
 @pytest.mark.long
 def test_a_hunt_finds_a_race_only_with_the_agent_and_names_its_line(tmp_path, races):
-    hunt = ["hunt", "--simulated", "--campaign", 1, "--runs", 60, "--jobs", os.cpu_count()]
+    hunt = ["hunt", "--campaign", 1, "--runs", 60, "--jobs", os.cpu_count()]
     _, report, _ = trial(tmp_path, *hunt, "--no-agent", "--", *races, "count")
     assert not report["failures"]
 
@@ -112,7 +112,7 @@ def test_a_hunt_finds_a_race_only_with_the_agent_and_names_its_line(tmp_path, ra
 
 
 def test_a_hunt_without_the_agent_says_what_it_has_not_searched(tmp_path, races):
-    _, report, _ = trial(tmp_path, "hunt", "--simulated", "--runs", 1, "--no-agent", "--", *races, "count")
+    _, report, _ = trial(tmp_path, "hunt", "--runs", 1, "--no-agent", "--", *races, "count")
     assert [one["kind"] for one in report["assumptions"] if not one["is_minor"]] == ["not-searched"]
 
 

@@ -58,7 +58,7 @@ def test_a_forbidden_downgrade_is_refused(tmp_path, versions, code, text):
 @pytest.mark.long
 @pytest.mark.parametrize(("baseline", "code", "standing"), [("3.9.1", 10, "new"), (NEWEST, 0, "old")])
 def test_a_regression_is_new_only_against_a_release_without_it(tmp_path, baseline, code, standing):
-    flags = ["--seeds", 1, "--kafka", NEWEST, "--baseline", baseline, "--no-shrink", "--out", "shards"]
+    flags = ["--runs", 1, "--kafka", NEWEST, "--baseline", baseline, "--no-shrink", "--out", "shards"]
     for words in ["explore", FINDINGS / "recovery-deletes-segments.toml", *flags], ["merge", "shards"]:
         found, report, _ = trial(tmp_path, *words)
         kinds = {kind["kind"]: kind["standing"] for kind in report["kinds"]}
@@ -79,7 +79,7 @@ def test_equal_bytecode_passes_without_a_run(tmp_path):
 @pytest.mark.long
 def test_a_delay_at_a_map_shows_a_race_and_a_wrong_site_is_refused(tmp_path):
     file = ROOT / "scenarios/tests/inputs/KAFKA-19857.toml"
-    code, report, _ = trial(tmp_path, "explore", file, "--kafka", "4.0.0", "--seeds", 30, "--fail-fast", "--no-shrink")
+    code, report, _ = trial(tmp_path, "explore", file, "--kafka", "4.0.0", "--runs", 30, "--fail-fast", "--no-shrink")
     assert code == 10 and "IllegalStateException" in report["failures"][0]["check"]
 
     (tmp_path / "wrong.toml").write_text(file.read_text().replace(":89", ":88"))

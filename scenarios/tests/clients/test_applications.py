@@ -39,7 +39,7 @@ def program(folder, language, has_transactions):
 def test_hunt_finds_a_mistake_and_the_failure_replays(folder, language, mistake):
     has_transactions, arguments, harm = MISTAKES[mistake]
     command = [*program(folder, language, has_transactions), mistake]
-    code, found, _ = trial(folder, "hunt", "--jobs", 3, "--fail-fast", "--tries", 3, *arguments, *command)
+    code, found, _ = trial(folder, "hunt", "--real-time", "--jobs", 3, "--fail-fast", "--tries", 3, *arguments, *command)
     assert code == 10 and len(found["failures"]) == 1, (code, found["failures"])
     [failure] = found["failures"]
     assert f"The application {harm} records" in failure["witness"]["why"], failure["witness"]["why"]
@@ -58,7 +58,7 @@ def test_hunt_finds_a_mistake_and_the_failure_replays(folder, language, mistake)
 def test_the_corrected_program_passes_the_hunt_for_a_mistake(folder, language, mistake, runs):
     has_transactions, arguments, _ = MISTAKES[mistake]
     command = program(folder, language, has_transactions)
-    code, found, _ = trial(folder, "hunt", "--jobs", 3, "--runs", runs, *arguments, *command)
+    code, found, _ = trial(folder, "hunt", "--real-time", "--jobs", 3, "--runs", runs, *arguments, *command)
     assert code == 0 and found["verdicts"] == {"pass": runs + 1}, (found["verdicts"], found["failures"])
 
 

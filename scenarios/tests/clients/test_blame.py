@@ -13,7 +13,7 @@ INPUTS = ROOT / "scenarios" / "tests" / "inputs"
 SERVE = "serve --port 0 --seed 1 --copies in:out --expect"
 PLAIN, ONCE = f"{SERVE} at-least-once --records 30", f"{SERVE} exactly-once --records 30"
 FILE = f"{SERVE} at-least-once --input repeated.tsv"
-HUNT = "hunt --jobs 6 --fail-fast --tries 1 --copies in:out --expect at-least-once --records 100"
+HUNT = "hunt --real-time --jobs 6 --fail-fast --tries 1 --copies in:out --expect at-least-once --records 100"
 LOST = "The application lost records"
 
 

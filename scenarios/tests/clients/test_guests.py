@@ -130,7 +130,7 @@ FAULTY = {name: hunt for name, *hunt in faulty_programs()}
 ])
 def test_a_mistake_is_found_and_fails_again_from_the_printed_line(folder, mistake, times):
     arguments, command, phrase = FAULTY[mistake]
-    code, found, _ = trial(folder, "hunt", "--simulated", "--fail-fast", "--tries", 1, *arguments, "--", *command)
+    code, found, _ = trial(folder, "hunt", "--fail-fast", "--tries", 1, *arguments, "--", *command)
     assert code == 10 and phrase in json.dumps(found["failures"]), (code, found["failures"])
 
     witness = found["failures"][0]["witness"]
@@ -146,7 +146,7 @@ def test_a_mistake_is_found_and_fails_again_from_the_printed_line(folder, mistak
 ])
 def test_the_corrected_program_passes(folder, client, runs):
     promise, command = CLIENTS[client]
-    code, found, _ = trial(folder, "hunt", "--simulated", "--runs", runs, "--restarts", 3, *COPIES, promise, "--", *command)
+    code, found, _ = trial(folder, "hunt", "--runs", runs, "--restarts", 3, *COPIES, promise, "--", *command)
     assert code == 0 and found["verdicts"] == {"pass": runs + 1}, (found["verdicts"], found["failures"])
 
 

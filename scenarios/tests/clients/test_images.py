@@ -22,7 +22,7 @@ COPIES = ["--copies", "in:out", "--expect", "at-least-once", "--records", 30]
 KILL = 'name = "one"\n[[step]]\non = { event = "response", api = "Produce" }\nreplace-command = {}\n'
 # What a run adds to the files of an image, with the mount point of a volume.
 GIVEN = r"(^| )/((proc|sys|dev|bb|kafka-trial)\b|(etc|.*/data)? |etc/(host|resolv|nsswitch|mtab))"
-HUNT = ["hunt", "--simulated", "--fail-fast", "--tries", 1]
+HUNT = ["hunt", "--fail-fast", "--tries", 1]
 STORE = ["--compose", "compose.yaml", "--feed", "orders", "--records", 60, "--check", shlex.join([sys.executable, "check.py"])]
 
 

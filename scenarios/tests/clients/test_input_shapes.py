@@ -68,7 +68,7 @@ def test_a_shape_that_the_input_cannot_have_is_reported(folder):
 
 @pytest.mark.long
 def test_a_hunt_reduces_a_failure_to_its_shape_and_a_flag_leaves_the_shapes_out(folder):
-    hunt = ["hunt", "--simulated", "--runs", 5, "--tries", 1, *COPIES, "--records", 30]
+    hunt = ["hunt", "--runs", 5, "--tries", 1, *COPIES, "--records", 30]
     code, found, _ = trial(folder, *hunt, "--", *LOADER, "from-zero")
     [failure] = found["failures"]
     assert (code, [step["shape-input"] for step in failure["rate"]["faults"]]) == (10, [{"by": "retention"}])

@@ -30,7 +30,7 @@ def test_a_race_repeats_in_another_checkout_and_from_its_bundle(tmp_path):
     ci, own = tmp_path / "ci", tmp_path / "a-longer-name"
     command = checkout(ci)
     subprocess.run([sys.executable, "-m", "compileall", "-ql", ci], check=True)
-    search = ["--seeds", 60, "--fail-fast", "--no-shrink", "--records", 30, "--copies", "in:out", "--expect", "at-least-once"]
+    search = ["--runs", 60, "--fail-fast", "--no-shrink", "--records", 30, "--copies", "in:out", "--expect", "at-least-once"]
     code, found, _ = trial(ci, "explore", FINDINGS / "one-broker.toml", *search, *command, HOME="/ci", CI="true", JOB_ID="17")
     assert code == 10, found["verdicts"]
     [failure] = found["failures"]

@@ -110,7 +110,7 @@ def test_a_run_has_the_right_verdict_and_evidence(folder, tmp_path, arguments, h
 
 
 def hunt(folder, flags, habits):
-    return trial(folder, *shlex.split(f"hunt --simulated --fail-fast --tries 1 {flags} {PLAIN} -- {SERVICE} {habits}"))
+    return trial(folder, *shlex.split(f"hunt --fail-fast --tries 1 {flags} {PLAIN} -- {SERVICE} {habits}"))
 
 
 @pytest.mark.parametrize(("flags", "habits", "phrase"), [

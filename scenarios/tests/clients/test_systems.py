@@ -25,7 +25,7 @@ def folder(folder):
 @pytest.mark.parametrize("mistake", ["dual-write", "not-idempotent", "commit-first", "outbox-cursor", "zombie"])
 def test_hunt_finds_each_mistake_of_the_shop_and_its_line_repeats_the_run(folder, mistake):
     variables = {"PATH": shop_path(), "MISTAKE": mistake}
-    code, found, _ = trial(folder, "hunt", "--simulated", "--runs", 100, "--fail-fast", "--tries", 1, *SHOP, **variables)
+    code, found, _ = trial(folder, "hunt", "--runs", 100, "--fail-fast", "--tries", 1, *SHOP, **variables)
     assert code == 10 and [failure["check"] for failure in found["failures"]] == ["own-check"], found["failures"]
     witness = found["failures"][0]["witness"]
     assert ("booked twice" if mistake == "not-idempotent" else "not booked") in witness["why"]
@@ -37,7 +37,7 @@ def test_hunt_finds_each_mistake_of_the_shop_and_its_line_repeats_the_run(folder
 
 @pytest.mark.parametrize(("runs", "flags"), [(2, []), rate(300, []), long(1, ["--kafka", NEWEST])])
 def test_the_correct_shop_passes(folder, runs, flags):
-    code, found, _ = trial(folder, "hunt", "--simulated", "--runs", runs, *flags, *SHOP, PATH=shop_path())
+    code, found, _ = trial(folder, "hunt", "--runs", runs, *flags, *SHOP, PATH=shop_path())
     assert code == 0 and found["verdicts"] == {"pass": runs + 1}, found["failures"]
 
 
@@ -63,7 +63,7 @@ def test_the_assertions_of_an_sdk_are_judged(folder, language):
         build = ["go", "build", "-buildvcs=false", "-o", folder / "asserts"]
         subprocess.run(build, cwd=PROGRAMS / "asserts", env={**os.environ, "CGO_ENABLED": "1"}, check=True)
         command = ["--", folder / "asserts"]
-    code, found, _ = trial(folder, "explore", "calm.toml", "--seeds", 1, "--no-shrink", "--feed", "in", *command)
+    code, found, _ = trial(folder, "explore", "calm.toml", "--runs", 1, "--no-shrink", "--feed", "in", *command)
     assert code == 10 and [failure["check"] for failure in found["failures"]] == ["assertions: a total is small"]
     assert found["assertions_never_held"] == ["a total is large"]
 
@@ -71,6 +71,6 @@ def test_the_assertions_of_an_sdk_are_judged(folder, language):
 def test_a_hunt_keeps_the_faults_of_its_runs_and_counts_what_the_application_has_reached(folder):
     command = ["--feed", "in", "--records", 200, *TOTALS[2:], "counts"]
     for campaign, seeds in (1, 1), (2, 3):
-        code, found, _ = trial(folder, "hunt", "--simulated", "--corpus", "kept", "--campaign", campaign, "--seeds", seeds, *command)
+        code, found, _ = trial(folder, "hunt", "--corpus", "kept", "--campaign", campaign, "--runs", seeds, *command)
         assert code == 0 and list(folder.glob("kept/kept-*.toml")), found["failures"]
     assert [one["signals"] for one in found["reach"]["features"] if one["feature"] == "application"] == [2], "both assertions have held"

@@ -135,7 +135,7 @@ fn derived_facts_refuse_what_they_cannot_judge_and_list_the_checks_that_are_off(
                 nodes' inner state, client-progress, controller-handover, coordinator-failover, isr-shrink, \
                 leader-failover.";
     user.sees("replay run", 0, &["--derive-facts", line]);
-    user.sees("explore crash-at-new-log --seeds 1 --derive-facts", 0, &["log-answers"]);
+    user.sees("explore crash-at-new-log --runs 1 --derive-facts", 0, &["log-answers"]);
 }
 
 #[test]

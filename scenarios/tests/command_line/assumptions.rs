@@ -46,7 +46,7 @@ fn an_ignored_key_is_in_each_form_of_the_verdict_and_not_in_the_run() {
     }
 
     for format in ["text", "json", "junit", "github"] {
-        let words = format!("explore idle --seeds 1 --config strimzi-forbidden.yaml --format {format}");
+        let words = format!("explore idle --runs 1 --config strimzi-forbidden.yaml --format {format}");
         let [stdout, _] = crate::user::printed(user.command(&words), 0);
         assert!(stdout.contains("Strimzi ignores your"), "{format}: {stdout}");
     }
@@ -67,7 +67,7 @@ fn a_draw_has_no_setting_that_the_cluster_lacks() {
 fn a_limit_that_needs_a_short_default_passes_only_if_the_file_has_that_value() {
     let user = User::new();
     // A worker gets the scenario as text.
-    user.sees("-q explore killed-consumer.toml --seeds 1 --campaign 1", 11, &[]);
+    user.sees("-q explore killed-consumer.toml --runs 1 --campaign 1", 11, &[]);
 
     for (file, values, old, new) in [
         (

@@ -85,7 +85,7 @@ fn a_broken_limit_is_grouped_and_shrunk_like_any_failure() {
         "[[step]]\nat = '1s'\npause = { node = 'controller-1', for = '100ms' }\n[expect]",
     );
     let phrases = ["at-most: without-writes · 2 runs", "usual latency", "smallest.toml"];
-    let text = user.sees("explore leader-down.toml --seeds 2", 10, &phrases);
+    let text = user.sees("explore leader-down.toml --runs 2", 10, &phrases);
     let file = text.split(' ').find(|word| word.ends_with("smallest.toml")).unwrap();
     assert!(!user.read(file).contains("pause"));
     user.sees(&format!("run {file} --out out"), 10, &["limits without-writes to 3s"]);

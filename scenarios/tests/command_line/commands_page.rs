@@ -7,5 +7,5 @@ use clap::CommandFactory;
 
 #[test]
 fn the_commands_page_matches_the_help_of_trial() {
-    page::check(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/COMMANDS.md"), scenarios_cli::arguments::Cli::command());
+    page::check(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/COMMANDS.md"), scenarios_cli::Cli::command());
 }

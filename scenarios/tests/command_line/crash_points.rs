@@ -5,7 +5,7 @@ use crate::user::User;
 #[test]
 fn each_counted_point_gets_a_power_loss_and_the_next_one_does_not_exist() {
     let user = User::new();
-    let text = user.sees("explore files-of-compaction --crash-points --seeds 4 --out shard", 0, &["4 pass"]);
+    let text = user.sees("explore files-of-compaction --crash-points --runs 4 --out shard", 0, &["4 pass"]);
     let words: Vec<&str> = text.split(" crash points").next().unwrap().rsplit(' ').collect();
     let (points, seed) = (words[0].parse::<u32>().unwrap(), words[2]);
     let run = |nth| format!("run files-of-compaction --seed {seed} --crash-point {nth} --no-files");

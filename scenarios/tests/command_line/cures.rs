@@ -46,7 +46,7 @@ const RUNS: [(&str, &[Cure]); 31] = [
 fn try_cures((run, expected): (&str, &[Cure])) {
     let user = User::new();
     user.json(&format!("run {run} --seed 1 --out out"));
-    let tried = user.json("explain out --cures --seeds 1 --jobs 1");
+    let tried = user.json("explain out --cures --runs 1 --jobs 1");
     let tried = tried["cures"].as_array().unwrap();
 
     for cure in expected {
@@ -71,7 +71,7 @@ fn a_cure_comes_with_its_price() {
     let user = User::new();
     user.sees("run acks-one.toml --seed 1 --out out", 10, &["explain out --cures"]);
     user.sees(
-        "explain out --cures --seeds 2",
+        "explain out --cures --runs 2",
         0,
         &["HELPS --set acks=all records lost", "(this seed: 7 → 0)", "Worse:"],
     );
@@ -94,4 +94,19 @@ fn new_clients_cure_a_late_end_of_a_transaction() {
             .sees("run late.toml --set transaction.version=2 --seed 1 --no-files", 0, &["each as a whole"])
             .contains("Allowed")
     );
+}
+
+#[test]
+fn the_shards_of_a_test_of_fixes_resume_and_merge_into_its_whole_result() {
+    let user = User::new();
+    user.json("run acks-one.toml --seed 1 --out run");
+    let line = "explain run --cures --runs 2";
+    let whole = user.json(line);
+    let shard = |index| format!("{line} --shard {index}/2 --out shards");
+
+    user.sees(&shard(1), 0, &["Shard 1 of 2 has 2 runs"]);
+    assert!(!user.sees("merge shards", 11, &["Shard 0 of 2 is missing"]).contains("HELPS"));
+    user.sees(&shard(0), 0, &[]);
+    user.sees(&shard(0), 0, &["continues after 2 runs"]);
+    assert_eq!((user.json("merge shards"), &whole["cures"][0]["helps"]), (whole.clone(), &true.into()));
 }

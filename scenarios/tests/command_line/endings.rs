@@ -47,8 +47,7 @@ fn a_pass_and_an_inconclusive_campaign_end_with_their_verdicts() {
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_hunt_ends_with_the_fault_that_its_failure_needs() {
     let user = user("", "");
-    let (lines, all) =
-        ending(&user, &format!("hunt one.toml --simulated --runs 2 --tries 2 {COPIES} -- ./copy careless"), 10);
+    let (lines, all) = ending(&user, &format!("hunt one.toml --runs 2 --tries 2 {COPIES} -- ./copy careless"), 10);
     assert_eq!(labels(&lines), ["FAIL", "Faults", "Run again", "Test a fix", "Its files", "Look closer"], "{all}");
     let faults = lines.iter().find(|line| line.starts_with("Faults")).unwrap();
     assert!(faults.contains("requests are refused") && !all.contains("refuse-requests at"), "{all}");

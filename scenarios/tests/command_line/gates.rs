@@ -7,7 +7,7 @@ fn an_accepted_failure_is_printed_and_fails_neither_its_shard_nor_the_merge() {
     let user = User::new();
     let workload = "topic = [{ name = 't' }]\nworkload = [{ produce = { topic = 't', rate = '5/s' } }]";
     user.write("a.toml", &format!("name = 'a'\n{workload}\nrun.duration = '2s'\nexpect.by.1s = 't-0.acked >= 99'"));
-    let line = "explore a.toml --seeds 1 --no-shrink --accept list";
+    let line = "explore a.toml --runs 1 --no-shrink --accept list";
     for (list, code, phrase) in
         [("b / expected-by", 10, "FAIL"), ("expected", 14, "line 1"), ("a / expected-by", 0, "ACCEPTED")]
     {
@@ -41,7 +41,7 @@ fn without_a_second_version_an_upgrade_is_a_restart_and_must_still_finish() {
 fn a_draw_with_a_teams_settings_is_the_same_in_a_campaign_and_alone() {
     let user = User::new();
     user.write("own", "min.insync.replicas=1\nnum.partitions=4\nbroker.session.timeout.ms=7777");
-    user.sees("explore --swarm --seeds 1 --config own --out all", 0, &[]);
+    user.sees("explore --swarm --runs 1 --config own --out all", 0, &[]);
     let line: serde_json::Value = user.read("all/shard-0-of-1.jsonl").lines().nth(1).unwrap().parse().unwrap();
     let [command, fingerprint] = ["reproduce", "fingerprint"].map(|key| line["run"][key].as_str().unwrap());
     user.sees(&format!("{} --out one", command.split_once("trial ").unwrap().1), 0, &[fingerprint]);
@@ -59,7 +59,7 @@ fn an_accepted_failure_hides_neither_a_later_one_nor_a_fault_that_never_came() {
         ("step = [{ when = 't-0.acked >= 999', crash = { node = 'all' } }]", 11, "fault without effect"),
     ] {
         user.write("a.toml", &format!("{start}\n{rest}"));
-        user.sees("explore a.toml --seeds 1 --no-shrink --accept list", code, &[phrase, "ACCEPTED expected-by"]);
+        user.sees("explore a.toml --runs 1 --no-shrink --accept list", code, &[phrase, "ACCEPTED expected-by"]);
     }
 }
 

@@ -25,7 +25,7 @@ fn stored(user: &User, folder: &str) -> Value {
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_hunt_finds_a_lost_write_and_its_line_repeats_the_run() {
     let user = user("", "");
-    let hunt = user.json(&format!("hunt one.toml --simulated --runs 2 --tries 2 {COPIES} -- ./copy careless"));
+    let hunt = user.json(&format!("hunt one.toml --runs 2 --tries 2 {COPIES} -- ./copy careless"));
     let failure = &hunt["failures"][0];
     let (line, folder) = (failure["witness"]["reproduce"].as_str().unwrap(), failure["folder"].as_str().unwrap());
     let found = stored(&user, folder);
@@ -51,7 +51,7 @@ fn a_campaign_keeps_and_shrinks_a_failure_of_the_command() {
     let steps = "[[step]]\nat = '0s'\nrefuse-requests = { api = 'Produce', error = 'INVALID_RECORD' }\n\
                  [[step]]\nat = '0s'\npause-client = { group = 'g', for = '1s' }";
     let user = user(steps, "");
-    let campaign = user.json(&format!("explore one.toml --seeds 2 --no-shrink {COPIES} -- ./copy careless"));
+    let campaign = user.json(&format!("explore one.toml --runs 2 --no-shrink {COPIES} -- ./copy careless"));
     let failure = &campaign["failures"][0];
     assert_eq!((&failure["check"], &failure["count"]), (&json!("copies-complete"), &json!(2)), "{campaign:#}");
     let folder = failure["folder"].as_str().unwrap();
@@ -136,7 +136,7 @@ fn options_that_do_not_apply_are_refused_by_name() {
     let user = User::new();
     user.sees("run idle --instances 2", 2, &["--instances needs a command"]);
     user.sees("explore idle --topic t", 2, &["--topic needs a command"]);
-    user.sees("hunt --tls -- true", 2, &["--tls needs --simulated"]);
+    user.sees("hunt --real-time --tls -- true", 2, &["--tls needs the simulation"]);
     if sim_guest::probe().is_ok() {
         user.sees("run idle --until 1s -- true", 2, &["--until does not apply"]);
         user.sees("explore --swarm -- true", 2, &["the swarm takes no command"]);

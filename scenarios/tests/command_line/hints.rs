@@ -105,7 +105,7 @@ fn a_reduced_step_names_the_service_that_it_has_hit() {
                   check.command = 'test $(wc -l < $KAFKA_TRIAL_HOSTS/ledger/starts) = 1'";
     user.write("shop.toml", system);
 
-    let hunt = user.json("hunt one.toml --simulated --runs 1 --tries 1 --system shop.toml");
+    let hunt = user.json("hunt one.toml --runs 1 --tries 1 --system shop.toml");
     assert_eq!(hunt["failures"][0]["rate"]["faults"][0]["kill-command"]["service"], "ledger", "{hunt:#}");
 }
 
@@ -113,7 +113,7 @@ fn a_reduced_step_names_the_service_that_it_has_hit() {
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_hunt_ends_with_the_failed_check_and_its_fault_in_words() {
     let user = crate::systems::user("");
-    let printed = user.sees("hunt one.toml --simulated --runs 1 --tries 1 --system shop.toml", 10, &[]);
+    let printed = user.sees("hunt one.toml --runs 1 --tries 1 --system shop.toml", 10, &[]);
 
     let (_, ending) = printed.split_once("FAIL").unwrap();
     assert!(ending.contains("The check failed with exit code 1: rows"), "{printed}");

@@ -25,16 +25,16 @@ fn the_file_of_a_client_or_a_topic_is_refused_with_the_flags_that_replace_it() {
 
 #[test]
 fn a_campaign_does_not_pass_a_file_that_it_never_ran() {
-    let (user, explore) = (User::new(), "explore idle acks-one.toml --seeds 1");
+    let (user, explore) = (User::new(), "explore idle acks-one.toml --runs 1");
     for format in ["text", "junit", "github"] {
         user.sees(&format!("--format {format} {explore} --out shard"), 11, &["1 scenario had no run: acks-one.toml."]);
     }
     user.sees("merge shard", 11, &["1 scenario had no run: acks-one.toml."]);
     assert_eq!(user.json("merge shard")["scenarios_without_run"], serde_json::json!(["acks-one.toml"]));
 
-    let of_other_shard = user.sees("explore idle acks-one.toml --seeds 2 --shard 0/2", 0, &[]);
+    let of_other_shard = user.sees("explore idle acks-one.toml --runs 2 --shard 0/2", 0, &[]);
     assert!(!of_other_shard.contains("had no run"), "{of_other_shard}");
-    user.sees("--quiet explore --seeds 1", 0, &["scenarios had no run: "]);
+    user.sees("--quiet explore --runs 1", 0, &["scenarios had no run: "]);
 }
 
 #[test]

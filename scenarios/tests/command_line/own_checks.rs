@@ -62,7 +62,7 @@ fn a_false_assertion_survives_a_power_loss_and_a_campaign_lists_what_never_held(
         (say rare sometimes false; say usual sometimes true; say sound always $1) >> $ANTITHESIS_SDK_LOCAL_OUTPUT; ./copy"#;
     let user = user("", script);
     let printed =
-        user.sees(&format!("explore one.toml --seeds 2 {FEED} -- sh app.sh true"), 0, &["held in no run: rare"]);
+        user.sees(&format!("explore one.toml --runs 2 {FEED} -- sh app.sh true"), 0, &["held in no run: rare"]);
     assert!(!printed.contains("run: usual"), "{printed}");
     user.sees(
         &format!("serve one.toml --port 0 {FEED} -- sh app.sh false"),
@@ -86,7 +86,7 @@ fn flags_that_contradict_each_other_are_refused() {
         ("run one.toml --feed in --rate 1/h -- true", "12h"),
         ("run one.toml --copies in:out,in --expect at-least-once -- true", "different topics"),
         ("serve --check true", "need a command"),
-        ("hunt --system shop.toml", "--system needs --simulated"),
+        ("hunt --real-time --system shop.toml", "--system needs the simulation"),
     ] {
         user.sees(line, 2, &[why]);
     }

@@ -27,7 +27,7 @@ fn a_closed_pipe_changes_nothing() {
         (&["run", PASSES, "--seed", "1"], 0),
         (&["run", LOSES, "--seed", "1"], 10),
         (&["run", LOSES, "--seed", "1", "--format", "json"], 10),
-        (&["explore", PASSES, "--seeds", "1"], 0),
+        (&["explore", PASSES, "--runs", "1"], 0),
     ] {
         let (code, stderr) = trial_unread(arguments);
         assert_eq!(code, Some(wanted), "{arguments:?}: {stderr}");
@@ -38,7 +38,7 @@ fn a_closed_pipe_changes_nothing() {
 #[test]
 fn a_closed_stderr_changes_nothing() {
     for (words, wanted) in
-        [("run no-such", 4), ("report no-such", 14), ("run idle --seed 1", 0), ("explore idle --seeds 1", 0)]
+        [("run no-such", 4), ("report no-such", 14), ("run idle --seed 1", 0), ("explore idle --runs 1", 0)]
     {
         let (_, writer) = std::io::pipe().expect("a pipe");
         let folder = tempfile::tempdir().expect("a folder");
@@ -53,7 +53,7 @@ fn a_campaign_writes_its_page_in_every_format_and_keeps_stdout_for_the_format() 
     for format in ["text", "json", "junit", "github"] {
         let folder = tempfile::tempdir().expect("a folder");
         let mut trial = watchdog::command(env!("CARGO_BIN_EXE_trial"));
-        trial.args(["explore", "idle", "--seeds", "1", "--campaign", "1", "--format", format]);
+        trial.args(["explore", "idle", "--runs", "1", "--campaign", "1", "--format", format]);
         let output = trial.current_dir(&folder).env_remove("GITHUB_STEP_SUMMARY").output().expect("trial runs");
         let page = "target/trial/campaign-0000000000000001.html";
         assert!(folder.path().join(page).is_file(), "{format}: {output:?}");

@@ -116,10 +116,10 @@ fn a_schema_rejects_missing_and_unknown_keys() {
 
 #[test]
 fn an_exploration_matches_its_schema() {
-    let (green, code) = json_and_code(&["explore", PASSES, "--seeds", "2"]);
+    let (green, code) = json_and_code(&["explore", PASSES, "--runs", "2"]);
     assert_matches("explore", &green);
     assert_eq!((code, green["runs"].as_u64()), (0, Some(2)));
-    let (red, code) = json_and_code(&["explore", LOSES, "--seeds", "2"]);
+    let (red, code) = json_and_code(&["explore", LOSES, "--runs", "2"]);
     assert_matches("explore", &red);
     assert_eq!((code, red["failures"].as_array().is_some_and(|all| !all.is_empty())), (10, true), "{red:#}");
 }

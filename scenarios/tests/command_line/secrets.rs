@@ -41,10 +41,10 @@ fn an_inherited_password_is_in_no_folder_shard_or_bundle_and_the_run_repeats() {
     with_secret(&user, &format!("replay all/red --output all/output --calls all/calls {app}"), 10);
     with_secret(
         &user,
-        &format!("explore one.toml --seeds 1 --no-shrink --shard 0/1 --format junit --out all/shard {app}"),
+        &format!("explore one.toml --runs 1 --no-shrink --shard 0/1 --format junit --out all/shard {app}"),
         10,
     );
-    with_secret(&user, &format!("hunt one.toml --runs 1 --format github --out all/hunt {app}"), 10);
+    with_secret(&user, &format!("hunt one.toml --real-time --runs 1 --format github --out all/hunt {app}"), 10);
 
     assert_eq!(leaks(&user.0.path().join("all")), [""; 0]);
     let record: Value = serde_json::from_str(&user.read("all/red/machine.json")).unwrap();

@@ -240,7 +240,8 @@ fn a_command_must_succeed_in_time_and_use_the_cluster() {
 #[test]
 fn a_hunt_draws_no_fault_if_the_command_fails_without_one() {
     let dir = tempfile::tempdir().unwrap();
-    let (code, report) = run(dir.path(), &["hunt", "--out", "out", "--", "sh", "-c", "echo why; exit 1"]);
+    let (code, report) =
+        run(dir.path(), &["hunt", "--real-time", "--out", "out", "--", "sh", "-c", "echo why; exit 1"]);
     assert_eq!((code, &report["runs"], &report["failures"][0]["check"]), (10, &json!(1), &json!("command")));
     let folder = dir.path().join(report["failures"][0]["folder"].as_str().unwrap());
     assert_eq!(std::fs::read_to_string(folder.join("command.log")).unwrap(), "why\n");

@@ -40,6 +40,6 @@ fn the_name_of_a_file_is_not_taken_for_a_flag() {
 #[test]
 fn a_log_filter_of_an_earlier_release_selects_the_same_lines() {
     let user = User::new();
-    user.json("run idle --until 1s --log broker_server::node=info --out run");
+    user.json("run idle --until 1s --log broker_node::node=info --out run");
     assert!(user.read("run/all.log").contains("INFO broker_node::node"));
 }

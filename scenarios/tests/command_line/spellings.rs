@@ -2,22 +2,21 @@
 
 use crate::user::{User, printed};
 use clap::CommandFactory;
-use scenarios::cli::Cli;
+use scenarios_cli::Cli;
 
 fn with_subcommands(command: &clap::Command) -> Vec<&clap::Command> {
     command.get_subcommands().flat_map(with_subcommands).chain([command]).collect()
 }
 
 #[test]
-fn each_command_that_counts_runs_has_one_visible_flag_for_it() {
+fn each_command_that_counts_runs_has_one_flag_for_it() {
     let all = Cli::command();
     let mut counting = Vec::new();
     for command in with_subcommands(&all) {
         for arg in command.get_arguments() {
-            assert_eq!(arg.get_visible_aliases().unwrap_or_default(), [""; 0], "{arg} of {command}");
-            assert_ne!(arg.get_long(), Some("seeds"), "{command}");
+            assert_eq!(arg.get_all_aliases().unwrap_or_default(), [""; 0], "{arg} of {command}");
+
             if arg.get_long() == Some("runs") {
-                assert_eq!(arg.get_all_aliases(), Some(vec!["seeds"]), "{command}");
                 counting.push(command.get_name());
             }
         }
@@ -51,7 +50,7 @@ fn the_list_begins_with_scenarios_for_users_and_only_counts_the_regressions() {
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_command_that_cannot_start_shows_its_own_error() {
     let user = crate::guests::user("", "");
-    for command in ["hunt --simulated --tries 1", "hunt --tries 1", "run one.toml", "explore one.toml --runs 1"] {
+    for command in ["hunt --tries 1", "hunt --real-time --tries 1", "run one.toml", "explore one.toml --runs 1"] {
         user.sees(&format!("{command} -- bash absent.sh"), 10, &["It printed \"bash: absent.sh: No such file"]);
     }
 }

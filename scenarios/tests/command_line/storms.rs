@@ -5,7 +5,7 @@ use crate::user::User;
 #[test]
 fn each_seed_of_a_campaign_of_storms_draws_a_storm_again() {
     let user = User::new();
-    user.sees("explore --storms --seeds 6 --campaign 1 --out storms", 0, &[]);
+    user.sees("explore --storms --runs 6 --campaign 1 --out storms", 0, &[]);
 
     let shard = user.read("storms/shard-0-of-1.jsonl");
     let lines = shard.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
@@ -46,6 +46,6 @@ fn a_run_that_ends_early_still_finds_a_lost_record() {
 #[test]
 fn the_shards_of_storms_merge() {
     let user = User::new();
-    user.sees("explore --storms --campaign 979 --seeds 5 --out all", 0, &[]);
+    user.sees("explore --storms --campaign 979 --runs 5 --out all", 0, &[]);
     user.sees("merge all", 0, &["5 runs"]);
 }

@@ -35,7 +35,7 @@ pub fn user(steps: &str) -> User {
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_hunt_finds_a_lost_answer_and_a_new_process_repeats_it() {
     let user = user("");
-    let hunt = user.json("hunt one.toml --simulated --runs 1 --tries 1 --system shop.toml");
+    let hunt = user.json("hunt one.toml --runs 1 --tries 1 --system shop.toml");
     let failure = &hunt["failures"][0];
     assert_eq!(failure["rate"]["faults"].as_array().map(Vec::len), Some(1), "{hunt:#}");
     let [line, fingerprint] = ["reproduce", "fingerprint"].map(|key| failure["witness"][key].as_str().unwrap());

@@ -47,7 +47,7 @@ fn a_running_replica_that_is_not_in_sync_cannot_end_an_outage() {
 #[test]
 fn the_name_of_a_topic_is_not_an_error_code_and_older_files_still_accept_it() {
     let user = User::new();
-    let line = "explore capitals.toml --seeds 1 --no-shrink --accept accepted.txt";
+    let line = "explore capitals.toml --runs 1 --no-shrink --accept accepted.txt";
     user.write("accepted.txt", "lost-write");
     user.sees(line, 0, &["lost-write: in a topic, acks-1-leader-change"]);
 
@@ -59,7 +59,7 @@ fn the_name_of_a_topic_is_not_an_error_code_and_older_files_still_accept_it() {
 
 #[test]
 fn an_idempotent_producer_does_not_reach_transactions() {
-    let reach = &User::new().json("explore two-nodes.toml --seeds 1")["reach"];
+    let reach = &User::new().json("explore two-nodes.toml --runs 1")["reach"];
     let runs =
         |name: &str| &reach["features"].as_array().unwrap().iter().find(|row| row["feature"] == name).unwrap()["runs"];
     assert_eq!([runs("replication"), runs("transactions"), runs("consumer groups")], [1, 0, 0]);

@@ -411,7 +411,7 @@ fn random_changes_to_a_scenario_file_are_read_or_rejected_with_reasons() {
                 }
             }
         }
-        if let Err(diagnostics) = scenarios::file::parse_bytes("fuzz.toml", &bytes) {
+        if let Err(diagnostics) = scenarios_file::parse_bytes("fuzz.toml", &bytes) {
             assert!(!diagnostics.to_string().is_empty());
             refused += 1;
         }

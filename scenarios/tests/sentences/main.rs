@@ -218,7 +218,7 @@ fn no_sentence_of_the_catalog_or_the_swarm_contradicts_the_observations() {
         return;
     }
     let draws = std::env::var("SENTENCE_DRAWS").map_or(300, |draws| draws.parse().unwrap());
-    let catalog = scenarios::file::list_catalog();
+    let catalog = scenarios_file::list_catalog();
     let named = catalog.iter().filter(|entry| entry.is_default()).map(|entry| (entry.name.as_str(), 1));
     assert!(check_all(&named.collect::<Vec<_>>()) >= 90);
     assert!(check_all(&(1..=draws).map(|seed| ("swarm", seed)).collect::<Vec<_>>()) >= 90);

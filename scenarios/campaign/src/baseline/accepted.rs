@@ -3,7 +3,7 @@
 use broker_types::lean::LeanSet;
 use reports::kinds::KNOWN;
 
-/// The checks that are not in the judge's registry, and the verdicts that can be unexpected.
+/// The checks that are not in the checker's registry, and the verdicts that can be unexpected.
 const OTHER_NAMES: &[&str] = &[
     reports::NO_DEADLOCK,
     reports::NO_EXCEPTION,
@@ -35,7 +35,7 @@ impl Accepted {
     /// The first line that names no check and no known bug.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut all = LeanSet::new();
-        for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").split(['\n', '\r'])) {
+        for (number, line) in (1..).zip(text.replace("\r\n", "\n").split(['\n', '\r'])) {
             let line = line.split_whitespace().collect::<Vec<_>>().join(" ");
             if line.is_empty() || line.starts_with('#') {
                 continue;

@@ -1,4 +1,4 @@
-//! A gate lets a campaign fail only on what is new.
+//! Lets a campaign fail only on what is new: neither listed for `--accept`, nor found on the `--baseline`.
 //!
 //! Each failed run is decided right after its end, and its record keeps the result. So shards need nothing from each other. The
 //! [`Tally`] then pools the runs of the whole campaign.
@@ -30,7 +30,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The check of an inconclusive run, and the line of `--accept` that tolerates a missing fault or mark.
-pub(super) const GAP: &str = "inconclusive";
+pub(crate) const GAP: &str = "inconclusive";
 /// The most seeds on each side.
 const MOST_SEEDS: usize = 40;
 
@@ -38,8 +38,9 @@ type Decisions = LeanMap<String, Decision>;
 type Run<'a> = &'a mut dyn FnMut(RunSpec) -> io::Result<Record>;
 type Series = Arc<Mutex<Vec<Pair>>>;
 
+/// The failures that do not fail a campaign.
 #[derive(Clone, Default)]
-pub struct Gate {
+pub struct KnownFailures {
     pub baseline: Option<Software>,
     pub accepted: Accepted,
     /// A folder that keeps how written scenarios have ended on this baseline, with this build.
@@ -51,7 +52,7 @@ fn without_runs(standing: Standing, note: &str) -> Decision {
     Decision { standing, tested: Share { failed: 1, runs: 1 }, baseline: Share::default(), note: note.to_owned() }
 }
 
-/// A team can accept that a run misses a fault or a mark. No gate excuses a result that was never checked.
+/// A team can accept that a run misses a fault or a mark. Nothing excuses a result that was never checked.
 fn waive_coverage(requirement: Requirement) -> Requirement {
     match requirement.kind {
         RequirementKind::Fault | RequirementKind::Coverage => requirement.waived(),
@@ -72,8 +73,8 @@ fn name_open_failure(record: &mut Record, first: &Outcome) {
     }
 }
 
-impl Gate {
-    /// Tells gates apart. Empty for one that decides nothing.
+impl KnownFailures {
+    /// Identifies the baseline and the accepted failures. Empty without both.
     pub fn identity(&self) -> String {
         self.baseline.as_ref().map(Software::identity).unwrap_or_default() + &self.accepted.identity()
     }
@@ -83,10 +84,27 @@ impl Gate {
     /// # Errors
     /// Returns the errors of the function `run`.
     pub(crate) fn decide(&self, spec: &RunSpec, record: &mut Record, run: Run<'_>) -> io::Result<()> {
+        let Some(mut all) = self.first_decisions(record) else { return Ok(()) };
+        if let Some(baseline) = &self.baseline {
+            self.try_seeds((spec, baseline), record, &mut all, run)?;
+        }
+        self.conclude(record, all);
+        Ok(())
+    }
+
+    /// Decides a run by the accepted failures alone, for a campaign that has no baseline.
+    pub(crate) fn accept(&self, record: &mut Record) {
+        if let Some(all) = self.first_decisions(record) {
+            self.conclude(record, all);
+        }
+    }
+
+    /// The decisions that need no further run. `None` if nothing can excuse a failure of this run.
+    fn first_decisions(&self, record: &Record) -> Option<Decisions> {
         let first = Outcome::of(record, record.drawn);
         let is_accepted = |kind: &String| self.accepted.has(&record.scenario, kind);
         if record.kinds.is_empty() || self.baseline.is_none() && !first.kinds.keys().any(is_accepted) {
-            return Ok(());
+            return None;
         }
 
         let decision = |kind: &String| match &self.baseline {
@@ -94,17 +112,18 @@ impl Gate {
             Some(_) => without_runs(Standing::Undecided, ""),
             None => without_runs(Standing::New, "The file of --accept does not list it."),
         };
-        let mut all: Decisions = first.kinds.keys().map(|kind| (kind.clone(), decision(kind))).collect();
+        Some(first.kinds.keys().map(|kind| (kind.clone(), decision(kind))).collect())
+    }
+
+    fn conclude(&self, record: &mut Record, all: Decisions) {
+        let first = Outcome::of(record, record.drawn);
+        let is_accepted = |kind: &String| self.accepted.has(&record.scenario, kind);
         let is_accepted_gap = !record.is(Verdict::Violation) && first.kinds.keys().all(is_accepted);
-        if let Some(baseline) = &self.baseline {
-            self.try_seeds((spec, baseline), record, &mut all, run)?;
-        }
         if is_accepted_gap || self.accepted.has(&record.scenario, GAP) {
             record.requirements = std::mem::take(&mut record.requirements).into_iter().map(waive_coverage).collect();
         }
         record.decisions = all;
         name_open_failure(record, &first);
-        Ok(())
     }
 
     /// Runs the same faults with other seeds on both sides, until a kind is new or all are old.

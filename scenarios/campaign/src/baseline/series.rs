@@ -1,4 +1,4 @@
-//! The runs with which a gate compares both sides. All failed runs with the same faults share one series of them.
+//! The runs that compare the tested Kafka with its baseline. All failed runs with the same faults share one series of them.
 
 use super::rates::{MARGIN, SIGNIFICANCE, chance, excludes, sum};
 use crate::engine::Record;
@@ -12,7 +12,7 @@ const HARM_FACTOR: u64 = 3;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Outcome {
-    pub(super) seed: String,
+    pub(super) seed: reports::Seed,
     /// Each kind with an example.
     pub(super) kinds: BTreeMap<String, String>,
     harm: u64,
@@ -36,7 +36,7 @@ impl Outcome {
             kinds.clear();
         }
         let harm = record.account.harmed_records();
-        Outcome { seed: record.seed.clone(), kinds, harm, has_ended: record.fingerprint.is_some() }
+        Outcome { seed: record.seed, kinds, harm, has_ended: record.fingerprint.is_some() }
     }
 
     fn harm_of(&self, kind: &str) -> Option<u64> {

@@ -20,7 +20,7 @@ type Key = (String, String);
 #[derive(Clone, Debug)]
 struct Case {
     report: KindReport,
-    /// The runs of the gate on the tested side.
+    /// The runs of the comparison on the tested side.
     fresh: Share,
     /// Its scenario, if all runs of it have the same faults.
     scenario: Option<String>,
@@ -62,9 +62,10 @@ impl Tally {
         keys.extend((!record.is_decided()).then_some((None, is_violation)));
 
         for (kind, decision) in &record.decisions {
+            let seed = record.seed.to_string();
             let faults = match decision.standing {
                 Standing::Accepted => "",
-                _ if record.series.is_empty() => &record.seed,
+                _ if record.series.is_empty() => &seed,
                 _ => &record.series,
             };
             let place = format!("{} {faults}", record.scenario);

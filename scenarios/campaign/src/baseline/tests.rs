@@ -8,7 +8,7 @@ const BUG: &str = "known: late-registration";
 fn record(kinds: &[&str]) -> Record {
     Record {
         verdict: if kinds.is_empty() { "pass" } else { "violation" }.to_owned(),
-        fingerprint: Some("1".to_owned()),
+        fingerprint: Some(reports::Fingerprint(1)),
         problem: kinds.first().map(|_| Problem { check: "any".to_owned(), ..Problem::default() }),
         kinds: kinds.iter().map(|kind| ((*kind).to_owned(), kind.starts_with(KNOWN))).collect(),
         ..Record::default()
@@ -20,7 +20,7 @@ fn losing(records: u64) -> Record {
 }
 
 /// `further` gets whether a run is on the baseline, and its seed.
-fn decided(gate: &Gate, name: &str, mut first: Record, further: impl Fn(bool, u64) -> Record) -> Record {
+fn decided(gate: &KnownFailures, name: &str, mut first: Record, further: impl Fn(bool, u64) -> Record) -> Record {
     let scenario = scenarios_file::Scenario { name: name.to_owned(), ..Default::default() };
     name.clone_into(&mut first.scenario);
     let mut run = |spec: RunSpec| Ok(further(spec.scenario.cluster.software.is_derived, spec.seed));
@@ -32,8 +32,8 @@ fn always(here: Record, there: Record) -> impl Fn(bool, u64) -> Record {
     move |is_baseline, _| if is_baseline { there.clone() } else { here.clone() }
 }
 
-fn gate() -> Gate {
-    Gate { baseline: Some(Software { is_derived: true, apache: None }), ..Gate::default() }
+fn gate() -> KnownFailures {
+    KnownFailures { baseline: Some(Software { is_derived: true, apache: None }), ..KnownFailures::default() }
 }
 
 fn summary(records: &[Record]) -> Summary {
@@ -125,7 +125,7 @@ fn a_small_increase_in_many_scenarios_is_new() {
 fn the_cache_saves_the_runs_of_the_baseline() {
     let folder = tempfile::tempdir().unwrap();
     for is_cached in [false, true] {
-        let gate = Gate { cache: Some(folder.path().to_owned()), ..gate() };
+        let gate = KnownFailures { cache: Some(folder.path().to_owned()), ..gate() };
         let run = |is_baseline, _| if is_baseline && is_cached { unreachable!() } else { record(&[BUG]) };
         assert!(decided(&gate, "a", record(&[BUG]), run).is_tolerated());
     }
@@ -142,9 +142,9 @@ fn only_a_kind_that_names_its_cause_is_old_in_other_scenarios_too() {
 
 #[test]
 fn an_accepted_failure_excuses_no_other() {
-    let gate = Gate {
+    let gate = KnownFailures {
         accepted: Accepted::parse("\u{feff}# ours\r\nlate-registration \r\na / lost-write").unwrap(),
-        ..Gate::default()
+        ..KnownFailures::default()
     };
     let code = |name, kinds| summary(&[decided(&gate, name, record(kinds), |_, _| unreachable!())]).exit_code();
     assert_eq!([code("a", &[BUG, LOSS]), code("b", &[BUG]), code("b", &[BUG, LOSS])], [0, 0, 10]);
@@ -154,14 +154,17 @@ fn an_accepted_failure_excuses_no_other() {
 #[test]
 fn a_tolerated_failure_does_not_excuse_the_checks_that_it_has_prevented() {
     use checker::RequirementKind::{Application, Fault, Runs};
-    let accepting = Gate { accepted: Accepted::parse("late-registration\ninconclusive").unwrap(), ..Gate::default() };
+    let accepting = KnownFailures {
+        accepted: Accepted::parse("late-registration\ninconclusive").unwrap(),
+        ..KnownFailures::default()
+    };
     // The exit codes with a baseline that has the same gap, with `--accept`, and for a run of the swarm with that baseline.
     for (gap, codes) in [
         (Runs.missing(checker::FINAL_CHECKS, "stuck"), [11, 11, 11]),
         (Application.missing("copies-complete", "it crashed"), [11, 11, 11]),
         (Fault.missing("required-faults", "it never fired"), [11, 0, 0]),
     ] {
-        let code = |gate: &Gate, drawn| {
+        let code = |gate: &KnownFailures, drawn| {
             let run = Record { drawn, requirements: [gap.clone()].into_iter().collect(), ..record(&[BUG]) };
             summary(&[decided(gate, "a", run.clone(), always(run.clone(), run))]).exit_code()
         };

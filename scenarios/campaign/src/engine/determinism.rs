@@ -1,14 +1,12 @@
 //! Runs a seed again in another process, to detect runs that are not deterministic.
 
-pub use scenarios_spec::folder::checkpoints_text;
-
 use broker_types::planted::Bug;
+use reports::Fingerprint;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sim::trace::Checkpoint;
 use std::path::Path;
 use std::process::{Command, Stdio};
-
 /// The comparison of a run with the same run in another process.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -27,8 +25,7 @@ pub enum Compared {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum OtherRun {
     Finished {
-        /// The fingerprint in hex.
-        fingerprint: String,
+        fingerprint: Fingerprint,
         /// The number of events in its trace.
         events: u64,
     },
@@ -39,8 +36,7 @@ pub enum OtherRun {
 impl OtherRun {
     /// Compares it with a run of this process.
     #[must_use]
-    pub fn compare(self, fingerprint: u128, events: u64) -> Compared {
-        let ours = format!("{fingerprint:032x}");
+    pub fn compare(self, ours: Fingerprint, events: u64) -> Compared {
         match self {
             OtherRun::Finished { fingerprint, .. } if fingerprint == ours => Compared::Same,
             OtherRun::Finished { fingerprint, events: others } => Compared::Different {
@@ -51,19 +47,19 @@ impl OtherRun {
     }
 }
 
-/// Runs a scenario in a new process of this build. It writes no files.
-#[must_use]
-pub fn in_another_process(named: &str, seed: u64, bug: Option<Bug>) -> OtherRun {
-    rerun(named, &[], seed, bug, None)
-}
-
-/// The same, and the checkpoints of the trace are written to `checkpoints`.
+/// Runs a scenario in a new process of this build, which writes only the `checkpoints` of its trace.
 #[must_use]
 pub fn with_checkpoints(named: &str, seed: u64, checkpoints: &Path) -> OtherRun {
     rerun(named, &[], seed, None, Some(checkpoints))
 }
 
-pub fn rerun(named: &str, flags: &[String], seed: u64, bug: Option<Bug>, checkpoints: Option<&Path>) -> OtherRun {
+pub(super) fn rerun(
+    named: &str,
+    flags: &[String],
+    seed: u64,
+    bug: Option<Bug>,
+    checkpoints: Option<&Path>,
+) -> OtherRun {
     let mut command = match this_program() {
         Ok(command) => command,
         Err(error) => return OtherRun::Failed(format!("the path of this program is unknown: {error}")),
@@ -83,7 +79,7 @@ pub fn rerun(named: &str, flags: &[String], seed: u64, bug: Option<Bug>, checkpo
     let report: Option<Value> = serde_json::from_slice(&output.stdout).ok();
     let finished = report.as_ref().and_then(|report| {
         Some(OtherRun::Finished {
-            fingerprint: report.get("fingerprint")?.as_str()?.to_owned(),
+            fingerprint: report.get("fingerprint")?.as_str()?.parse().ok()?,
             events: report.get("events")?.as_u64()?,
         })
     });
@@ -106,7 +102,7 @@ pub(crate) fn this_program() -> std::io::Result<Command> {
     Ok(command)
 }
 
-/// Reads the output of [`checkpoints_text`] up to the first invalid line.
+/// Reads the output of [`scenarios_spec::folder::checkpoints_text`] up to the first invalid line.
 #[must_use]
 pub fn read_checkpoints(text: &str) -> Vec<Checkpoint> {
     let line = |line: &str| {
@@ -137,6 +133,7 @@ pub fn first_difference(left: &[Checkpoint], right: &[Checkpoint]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use scenarios_spec::folder::checkpoints_text;
     use sim::SimTime;
 
     fn points(hashes: &[u128]) -> Vec<Checkpoint> {
@@ -166,9 +163,9 @@ mod tests {
 
     #[test]
     fn runs_are_equal_if_their_fingerprints_are() {
-        let other = |fingerprint: &str| OtherRun::Finished { fingerprint: fingerprint.to_owned(), events: 5 };
-        assert_eq!(other("0000000000000000000000000000002a").compare(42, 5), Compared::Same);
-        assert!(matches!(other("0000000000000000000000000000002b").compare(42, 5), Compared::Different { .. }));
-        assert!(matches!(OtherRun::Failed("x".to_owned()).compare(42, 5), Compared::Failed(_)));
+        let other = |fingerprint| OtherRun::Finished { fingerprint: Fingerprint(fingerprint), events: 5 };
+        assert_eq!(other(42).compare(Fingerprint(42), 5), Compared::Same);
+        assert!(matches!(other(43).compare(Fingerprint(42), 5), Compared::Different { .. }));
+        assert!(matches!(OtherRun::Failed("x".to_owned()).compare(Fingerprint(42), 5), Compared::Failed(_)));
     }
 }

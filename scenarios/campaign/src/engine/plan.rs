@@ -3,8 +3,7 @@
 use crate::sources::swarm;
 use broker_types::lean::LeanMap;
 use broker_types::planted::Bug;
-use scenarios_file::Software;
-use scenarios_file::{CatalogEntry, Scenario};
+use scenarios_file::{CatalogEntry, Scenario, Software};
 use scenarios_spec::RunSpec;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -31,40 +30,34 @@ pub struct Named {
 
 impl Named {
     /// Stands for another scenario with each seed.
-    #[doc(hidden)]
     pub fn swarm() -> Self {
         let scenario = Scenario { name: swarm::NAME.to_owned(), ..Scenario::default() };
         Named { scenario, named: swarm::NAME.to_owned(), flags: Vec::new() }
     }
 
     /// The swarm, with only those seeds that draw a storm.
-    #[doc(hidden)]
     pub fn storms() -> Self {
         let mut storms = Named::swarm();
-        storms.scenario.tags.push(swarm::storm::TAG.to_owned());
+        storms.scenario.tags.push(swarm::stress::TAG.to_owned());
         storms
     }
 
-    #[doc(hidden)]
     pub fn has_only_storms(&self) -> bool {
         !self.scenario.tags.is_empty() && self.is_swarm()
     }
 
-    #[doc(hidden)]
     pub fn on(mut self, software: &Software) -> Self {
         self.scenario.cluster.software = software.clone();
         self
     }
 
-    /// Turns `fail-fast` off. A gate can tolerate the first violation of a run, and must then see the rest of that run.
-    #[doc(hidden)]
+    /// Turns `fail-fast` off. A known failure can be the first violation of a run, and must not hide the rest of that run.
     pub fn run_to_end(&mut self) {
         if std::mem::take(&mut self.scenario.run.fail_fast) {
             self.flags.push("--run-to-end".to_owned());
         }
     }
 
-    #[doc(hidden)]
     pub fn is_swarm(&self) -> bool {
         // Its settings are those that each draw keeps.
         let mut bare = Named::swarm().on(&self.scenario.cluster.software).scenario;
@@ -74,7 +67,6 @@ impl Named {
         self.named == swarm::NAME && self.scenario == bare
     }
 
-    #[doc(hidden)]
     pub fn spec(&self, seed: u64, bug: Option<Bug>) -> RunSpec {
         let mut scenario = if self.is_swarm() {
             swarm::draw_for(&self.scenario.cluster.software, &self.scenario.cluster.config, seed)
@@ -143,13 +135,63 @@ pub struct Identity {
     pub changed_places: Vec<reports::changes::Place>,
     /// Only `trial verify` has them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub demands: Option<super::Demands>,
+    pub demands: Option<crate::sources::verify::Demands>,
+    /// Only `trial explain --cures` has them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fixes: Option<crate::sources::fixes::TestedFixes>,
+}
+
+/// The command that has planned a campaign.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Explore,
+    Hunt,
+    Verify,
+    Fixes,
+}
+
+impl Kind {
+    pub(crate) fn command(self) -> &'static str {
+        match self {
+            Kind::Explore => "explore",
+            Kind::Hunt => "hunt",
+            Kind::Verify => "verify",
+            Kind::Fixes => "explain --cures",
+        }
+    }
 }
 
 impl Identity {
-    pub(crate) fn seed_of(&self, k: u64) -> u64 {
-        let seed = self.seed.unwrap_or(seed_of(self.campaign, k / self.compared.len().max(1) as u64));
-        if self.has_only_storms { next_storm(seed, k) } else { seed }
+    pub(crate) fn kind(&self) -> Kind {
+        match self {
+            Identity { is_hunt: true, .. } => Kind::Hunt,
+            Identity { demands: Some(_), .. } => Kind::Verify,
+            Identity { fixes: Some(_), .. } => Kind::Fixes,
+            _ => Kind::Explore,
+        }
+    }
+
+    /// Whether run `k` belongs to this shard.
+    pub(crate) fn has_run(&self, k: u64) -> bool {
+        let (shard, of) = self.shard;
+        (k % of == shard || k == 0 && self.is_hunt) && self.runs.is_none_or(|runs| k < runs)
+    }
+
+    /// Whether run `k` can have this seed.
+    pub(crate) fn allows_seed(&self, k: u64, seed: u64) -> bool {
+        let round = k / self.compared.len().max(1) as u64;
+        let planned = match &self.fixes {
+            Some(tested) if round == 0 => tested.first_seed,
+            _ => self.seed.unwrap_or(seed_of(self.campaign, round)),
+        };
+        match self.kind() {
+            // An inconclusive run gets another seed.
+            Kind::Verify => true,
+            // If the application fails at another input rate without any fault, that run takes the place of run `k`.
+            Kind::Hunt => seed == planned || seed == seed_of(self.campaign, 0),
+            _ if self.has_only_storms => seed == next_storm(planned, k),
+            _ => seed == planned,
+        }
     }
 
     /// The number of runs in this shard.
@@ -177,7 +219,24 @@ impl Identity {
 }
 
 impl Plan {
-    #[doc(hidden)]
+    /// Campaign 0 over these scenarios, in one shard and on one thread, until it is stopped.
+    #[must_use]
+    pub fn new(scenarios: Vec<Named>) -> Self {
+        Plan {
+            scenarios,
+            campaign: 0,
+            runs: None,
+            shard: (0, 1),
+            jobs: 1,
+            bug: None,
+            compare: true,
+            settings: Vec::new(),
+            seed: None,
+            crash_points: Vec::new(),
+            needs_each: false,
+        }
+    }
+
     pub fn identity(&self) -> Identity {
         let changes =
             self.scenarios.first().and_then(|first| first.scenario.cluster.software.apache.as_ref()?.changes());
@@ -192,6 +251,7 @@ impl Plan {
             changed_methods: changes.as_ref().map(|changes| changes.methods.clone()),
             changed_places: changes.map(|changes| changes.places).unwrap_or_default(),
             demands: None,
+            fixes: None,
             kafka: self.scenarios.first().map(|one| one.scenario.cluster.software.identity()).unwrap_or_default(),
             bug: self.bug.map(|bug| bug.id().to_owned()),
             scenarios: self.scenarios.iter().map(|one| one.named.clone()).collect(),
@@ -210,7 +270,6 @@ impl Plan {
         self.identity().own_runs()
     }
 
-    #[doc(hidden)]
     pub fn spec(&self, k: u64) -> RunSpec {
         let (named, seed) = self.run(k);
         let mut spec = named.spec(seed, self.bug);
@@ -232,7 +291,7 @@ impl Plan {
 
 /// The seed alone must draw the storm again.
 fn next_storm(mut seed: u64, k: u64) -> u64 {
-    while !swarm::storm::is_drawn(seed) {
+    while !swarm::stress::is_drawn(seed) {
         seed = seed_of(seed, k);
     }
     seed

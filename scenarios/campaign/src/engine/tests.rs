@@ -14,19 +14,7 @@ fn plan(runs: u64, shard: (u64, u64)) -> Plan {
         flags: Vec::new(),
     };
     let scenarios = vec![named("idle"), named("smoke"), named("leader-crash")];
-    Plan {
-        needs_each: false,
-        crash_points: Vec::new(),
-        scenarios,
-        campaign: 7,
-        runs: Some(runs),
-        shard,
-        jobs: 2,
-        bug: None,
-        compare: false,
-        settings: Vec::new(),
-        seed: None,
-    }
+    Plan { campaign: 7, runs: Some(runs), shard, jobs: 2, compare: false, ..Plan::new(scenarios) }
 }
 
 fn done(k: u64, verdict: Verdict, reason: &str, events: u64) -> Done {
@@ -73,12 +61,20 @@ fn every_run_belongs_to_exactly_one_shard() {
 }
 
 #[test]
+fn a_shard_of_a_hunt_can_have_a_fault_free_run_in_the_place_of_another() {
+    let hunt = Identity { is_hunt: true, ..plan(10, (1, 2)).identity() };
+    let allows = |plan: &Identity, seed_index| plan.allows_seed(3, seed_of(7, seed_index));
+    assert_eq!([3, 0, 5].map(|index| allows(&hunt, index)), [true, true, false]);
+    assert!(!allows(&plan(10, (1, 2)).identity(), 0));
+}
+
+#[test]
 fn results_do_not_depend_on_the_number_of_jobs() {
     let run = |jobs| {
         let mut plan = plan(6, (0, 1));
         plan.jobs = jobs;
         let plan = Arc::new(plan);
-        let campaign = Campaign::start(plan.clone());
+        let campaign = InProcessCampaign::start(plan.clone());
         let (mut summary, mut prints) = (Summary::default(), LeanMap::new());
         while let Ok(next) = campaign.next(std::time::Duration::from_secs(60)) {
             let Some(done) = next else { continue };
@@ -86,7 +82,7 @@ fn results_do_not_depend_on_the_number_of_jobs() {
             prints.insert(done.k, report.fingerprint);
             summary.take(&done);
         }
-        (prints, summary.json(&plan, false))
+        (prints, campaign_json(&plan, &summary))
     };
     let (one, three) = (run(1), run(3));
     assert_eq!(one, three);
@@ -94,14 +90,14 @@ fn results_do_not_depend_on_the_number_of_jobs() {
 }
 
 #[test]
-fn failures_are_grouped_and_the_shortest_run_is_the_witness() {
+fn failures_are_grouped_and_the_shortest_run_represents_them() {
     let mut summary = Summary::default();
     summary.take(&done(0, Verdict::Inconclusive, "stuck: 17 clients wait", 900));
     summary.take(&done(1, Verdict::Inconclusive, "stuck: 4 clients wait", 300));
     summary.take(&done(2, Verdict::Inconclusive, "mark not reached: isr-shrunk", 200));
     assert_eq!(summary.failures.len(), 2);
     let stuck = &summary.failures["smoke / inconclusive: stuck: # clients wait"];
-    assert_eq!((stuck.count, stuck.witness.k), (2, 1));
+    assert_eq!((stuck.count, stuck.run.k), (2, 1));
     assert_eq!(summary.exit_code(), 11);
     summary.take(&done(3, Verdict::Violation, "", 1));
     assert_eq!(summary.exit_code(), 10, "a violation wins over an inconclusive run");
@@ -109,7 +105,7 @@ fn failures_are_grouped_and_the_shortest_run_is_the_witness() {
     differs.compared = Some(Compared::Different { how: "here".to_owned() });
     summary.take(&differs);
     assert_eq!(summary.exit_code(), 12, "and non-determinism wins over both");
-    assert_eq!(summary.verdicts["non-deterministic"], 1);
+    assert_eq!(summary.report(&BTreeMap::new(), false).verdicts["non-deterministic"], 1);
 }
 
 #[test]
@@ -125,7 +121,7 @@ fn a_swarm_passes_with_under_five_percent_of_inconclusive_runs() {
     summary.add(&stuck);
     (0..19).for_each(|_| summary.add(&pass));
     assert_eq!(summary.exit_code(), 11);
-    assert_eq!(summary.json(&plan(20, (0, 1)), false)["swarm"]["inconclusive_share"], 0.05);
+    assert_eq!(campaign_json(&plan(20, (0, 1)), &summary)["swarm"]["inconclusive_share"], 0.05);
     summary.add(&pass);
     assert_eq!(summary.exit_code(), 0);
     let text = reports::campaign::text(&summary.report(&BTreeMap::new(), false));
@@ -167,7 +163,7 @@ fn the_first_runs_reach_every_family_of_the_catalog() {
 fn the_shard_comes_from_exactly_one_engine() {
     let detect = |variables: &str| {
         let variables = variables.replace('*', "SLURM_ARRAY_TASK");
-        engines::detect(|name| {
+        shard::detect(|name| {
             variables.split(' ').find_map(|one| Some(one.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
         })
     };

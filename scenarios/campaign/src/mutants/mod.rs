@@ -12,7 +12,7 @@ mod tests;
 pub use report::Report;
 pub use store::{Results, Store};
 
-use crate::engine::execution::worker::{Job, Workers};
+use crate::engine::{Job, Workers};
 use crate::engine::{Named, Record, seed_of};
 use checker::Verdict;
 use scenarios_apache::{Apache, Mutant};
@@ -55,11 +55,11 @@ pub struct Outcome {
     result: Fate,
     runs: usize,
     /// The run that has decided the result, unless the mutant has survived.
-    witness: Option<Witness>,
+    witness: Option<FailingRun>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-struct Witness {
+struct FailingRun {
     scenario: String,
     check: String,
     why: String,
@@ -146,7 +146,7 @@ fn try_mutant(
 
         let Record { scenario, reproduce, .. } = record;
         outcome.result = fate;
-        outcome.witness = Some(Witness { scenario, check: problem.check, why: problem.why, reproduce });
+        outcome.witness = Some(FailingRun { scenario, check: problem.check, why: problem.why, reproduce });
         inconclusive += usize::from(fate == Fate::Inconclusive);
         if fate == Fate::Rejected || inconclusive == MOST_INCONCLUSIVE {
             break;

@@ -1,46 +1,91 @@
-//! The arguments of `trial mutants`.
+//! The arguments that `explore`, `hunt` and `verify` share, because the engine implements them.
 
-use super::{BrokerArgs, parse_limit, parse_seed, parse_shard};
+use super::Common;
+use super::values::{parse_limit, parse_seed, parse_shard};
+use crate::inputs::jobs::jobs_for;
 use clap::Args;
+use scenarios_campaign::baseline::KnownFailures;
+use scenarios_campaign::engine::{CampaignOptions, Named, Plan, shrink_time};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// `trial mutants`.
 #[derive(Args, Debug, Clone)]
-#[non_exhaustive]
-pub struct MutantsArgs {
-    /// Names of scenarios, or scenario files. Default: the scenarios that `verify` runs on Apache Kafka.
-    #[arg(value_name = "SCENARIO")]
-    pub(crate) scenarios: Vec<String>,
-    /// Lists and mutates only this class, such as `UnifiedLog`. Can be repeated.
-    #[arg(long = "class", value_name = "NAME")]
-    pub(crate) classes: Vec<String>,
-    /// Tests only N mutants. Each removes the rarer side of a random condition that goes both ways.
-    #[arg(long, value_name = "N", conflicts_with = "mutant")]
-    pub(crate) sample: Option<usize>,
-    /// The most scenarios that one mutant gets. With 0, no mutant is tested. Default: all scenarios that reach it.
-    #[arg(long, value_name = "N")]
-    pub(crate) per_mutant: Option<usize>,
-    /// Starts no further mutant after this time. The same command continues later.
-    #[arg(long, value_name = "TIME", value_parser = parse_limit, env = "TRIAL_TIME")]
-    pub(crate) time: Option<Duration>,
-    /// Tests one part of the mutants: `0/4` is the first of four shards. To list all results, copy the shards' files
-    /// into one folder, and run the command without --shard.
-    #[arg(long, value_name = "I/N|auto", value_parser = parse_shard)]
-    pub(crate) shard: Option<(u64, u64)>,
-    /// The folder that keeps the results.
-    #[arg(long, value_name = "DIR", default_value = "target/trial/mutants")]
-    pub(crate) out: PathBuf,
+pub(crate) struct CampaignArgs {
+    /// The number from which the seeds of all runs are derived. Change it to test different seeds.
+    #[arg(long, value_parser = parse_seed, default_value = "0", env = "TRIAL_CAMPAIGN")]
+    pub(crate) campaign: u64,
     /// The number of parallel runs. Default: the number of available cores.
     #[arg(long, env = "TRIAL_JOBS")]
     pub(crate) jobs: Option<NonZeroUsize>,
-    /// The number from which the seeds and the sample are derived.
-    #[arg(long, value_parser = parse_seed, default_value = "0", env = "TRIAL_CAMPAIGN")]
-    pub(crate) campaign: u64,
-    /// Stops a run and reports it as inconclusive after this much real time without progress.
-    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = parse_limit, env = "TRIAL_HANG_AFTER")]
-    pub(crate) hang_after: Duration,
+    /// The folder for result files, the HTML report and failed runs. Each result is saved when its run ends, for `trial
+    /// merge`; repeat the command to resume it. Default: target/trial/, with result files only for --shard.
+    #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
+    pub(crate) out: Option<PathBuf>,
+    /// Runs one part of the campaign, to split it across machines: `0/4` is the first of four shards. `auto` reads both
+    /// numbers from Slurm, Kubernetes, GitLab, Buildkite or HyperQueue. `trial merge` gives the overall verdict.
+    #[arg(long, value_name = "I/N|auto", value_parser = parse_shard)]
+    pub(crate) shard: Option<(u64, u64)>,
     #[command(flatten)]
-    pub(crate) broker: BrokerArgs,
+    pub(crate) ci: CiArgs,
+    /// A file of failure signatures, checks and known bugs to tolerate, one per line. Accepted failures are still
+    /// reported.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) accept: Option<PathBuf>,
+    /// Skips shrinking. By default, one run of each distinct failure is reduced to a small scenario.
+    #[arg(long, env = "TRIAL_NO_SHRINK")]
+    pub(crate) no_shrink: bool,
+    /// Stops a simulated run and reports it as hung after this much real time without progress.
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_limit, env = "TRIAL_HANG_AFTER")]
+    pub(crate) hang_after: Duration,
+}
+
+/// What ties a merge to the jobs before it.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct CiArgs {
+    /// Identifies one run of your CI pipeline. Pass the same ID to all shards and to `merge`, which then ignores shards
+    /// left over from other pipeline runs.
+    #[arg(long, value_name = "ID", env = "TRIAL_CI_BUILD_ID")]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(crate) ci_build_id: Option<String>,
+}
+
+#[derive(Args, Debug, Clone)]
+pub(crate) struct BaselineArgs {
+    /// Retries each failure on this unpatched Apache Kafka, to identify regressions. Exits with 10 if a failure is new,
+    /// 11 if a comparison is undecided, and 0 if all failures also occur on the baseline.
+    #[arg(id = "baseline", long, value_name = "VERSION|DIR", requires = "kafka")]
+    pub(crate) version: Option<String>,
+}
+
+impl CampaignArgs {
+    /// A plan without a limit of runs.
+    pub(crate) fn plan(&self, scenarios: Vec<Named>) -> Plan {
+        Plan {
+            campaign: self.campaign,
+            shard: self.shard.unwrap_or((0, 1)),
+            jobs: jobs_for(self.jobs, scenarios.iter().map(|named| &named.scenario)),
+            ..Plan::new(scenarios)
+        }
+    }
+
+    pub(crate) fn options(
+        &self,
+        time: Option<Duration>,
+        fail_fast: bool,
+        known_failures: KnownFailures,
+        common: &Common,
+    ) -> CampaignOptions {
+        CampaignOptions {
+            time,
+            fail_fast,
+            out: self.out.clone(),
+            saves_shard: self.out.is_some() || self.shard.is_some(),
+            ci_build_id: self.ci.ci_build_id.clone(),
+            known_failures,
+            shrink_time: (!self.no_shrink).then(|| shrink_time(time)),
+            hang_after: self.hang_after,
+            output: common.output(),
+        }
+    }
 }

@@ -1,16 +1,17 @@
 //! The list of commands in `trial --help`, by what they are used for.
 
 use super::Command;
-use super::wrapped;
 use clap::Subcommand;
+use reports::text::lines as wrapped;
 use std::fmt::Write;
 
-const USES: [(&str, &[&str]); 5] = [
+const USES: [(&str, &[&str]); 6] = [
     ("Reproduce a failure from a seed", &["run", "replay", "pack", "shrink", "report", "diff", "export"]),
     ("Run fault injection in CI", &["explore", "merge", "hunt", "serve", "scenario"]),
-    ("Verify a broker before its release", &["verify", "mutants", "torture", "check", "bugs", "doctor", "bench"]),
+    ("Verify a broker before its release", &["verify", "mutants", "torture", "check", "doctor"]),
     ("Learn how Kafka works", &["learn", "explain"]),
     ("Set up", &["completions", "man"]),
+    ("For contributors", &["bugs", "bench"]),
 ];
 /// The commands that `-h` describes. It only names the others.
 const USUAL: [&str; 8] = ["run", "explore", "hunt", "verify", "shrink", "explain", "learn", "serve"];

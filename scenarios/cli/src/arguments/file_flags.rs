@@ -1,11 +1,13 @@
 //! The table `[flags]` in the file of `--system`. Its keys become words of the command line, so both have the same rules.
 
-use super::{Cli, GuestArgs, ProgramArgs};
+use super::{Cli, ProgramArgs, SimulationArgs};
 use crate::commands::runs::shrink::names_a_run;
+use broker_types::OneLine;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
 use scenarios_application::simulated::read_system;
+use scenarios_program::Error;
 use std::ffi::OsString;
 use std::path::Path;
 
@@ -41,7 +43,7 @@ pub(crate) struct FileFlags {
 ///
 /// # Errors
 /// The file, and what is wrong with its table.
-pub(crate) fn insert(line: &mut Vec<OsString>) -> Result<Option<FileFlags>, String> {
+pub(crate) fn insert(line: &mut Vec<OsString>) -> Result<Option<FileFlags>, Error> {
     let is_flag = |word: &OsString| word.to_string_lossy().split('=').next() == Some("--system");
     let Some(place) = line.iter().position(is_flag) else { return Ok(None) };
 
@@ -54,7 +56,7 @@ pub(crate) fn insert(line: &mut Vec<OsString>) -> Result<Option<FileFlags>, Stri
         return Ok(None);
     }
 
-    let invalid = |why: String| format!("{file}: [flags]: {why}");
+    let invalid = |why: String| Error::InvalidFile(OneLine(format!("{file}: [flags]: {why}")).to_string());
     let mut all = Vec::new();
     let mut words = Vec::new();
     for (key, values) in &system.flags {
@@ -106,7 +108,7 @@ fn words_of(key: &str, values: &[String], file: &Path) -> Result<Vec<String>, St
 
 /// Accepts a table that lacks a required flag, because the command line can have that.
 fn check(words: &[String]) -> Result<(), String> {
-    let flags = GuestArgs::augment_args(clap::Command::new("trial").no_binary_name(true));
+    let flags = SimulationArgs::augment_args(clap::Command::new("trial").no_binary_name(true));
     match flags.try_get_matches_from(words) {
         Err(error) if error.kind() != ErrorKind::MissingRequiredArgument => {
             let text = error.to_string();

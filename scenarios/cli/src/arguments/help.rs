@@ -1,26 +1,27 @@
 //! The help of each command. `-h` has its usual flags and an example, and `--help` all that the command accepts.
 
 use super::command_list::section;
-use super::wrapped;
 use broker_types::planted::BUILT_IN;
 use clap::{Arg, Command};
+use reports::text::lines as wrapped;
 
 /// The columns that `--help` leaves for a description.
 const LONG_WIDTH: usize = 90;
-const KAFKA: &str = "kafka upgrade-to patch baseline changes-since mutant crash-at-change cold-jvm no-agent \
-    jvm-option kafka-log derive-facts";
+const KAFKA: &str = "kafka upgrade-to patch baseline changes-since crash-at-change no-agent jvm-option kafka-log";
+const CONTRIBUTORS: &str = "For contributors";
 
 /// A flag has the same heading in each command. `--` stands for the application's command.
-const HEADINGS: [(&str, &str); 6] = [
+const HEADINGS: [(&str, &str); 7] = [
     ("Settings", "set config compare max-memory run-to-end"),
     ("Apache Kafka", KAFKA),
     (
         "Your application",
-        "-- simulated system compose service images check topic copies expect feed rate input records null-marker",
+        "-- simulated real-time system compose service images check topic copies expect feed rate input records null-marker",
     ),
     ("Your application", "instances restarts quiet-time time-limit no-kills plain-input tls user"),
     ("Your application", "input-format burst never-commits changes-values date no-file-flags"),
     ("Inspect the run", "files signal exec calls output on"),
+    (CONTRIBUTORS, "bug from-wire derive-facts cold-jvm mutant"),
 ];
 
 /// A command, the flags of its `-h`, and the arguments of its example. Other commands have so few flags that they show all.
@@ -29,8 +30,8 @@ const USUAL: [(&str, &str, &str); 22] = [
     ("explore", "swarm runs time out config compare kafka", "leader-alone --compare min.insync.replicas=1,2"),
     (
         "hunt",
-        "runs time simulated copies expect feed check system compose",
-        "--simulated --copies orders:invoices --expect at-least-once -- python billing.py",
+        "runs time real-time copies expect feed check system compose",
+        "--copies orders:invoices -- python billing.py",
     ),
     ("serve", "port open set topic copies expect", "--topic orders:3"),
     ("verify", "time out kafka patch baseline", "--kafka 4.3.1 --patch fix.jar --baseline 4.3.1"),
@@ -60,7 +61,8 @@ fn is_among(arg: &Arg, flags: &str) -> bool {
 
 /// Such a flag is still parsed, so that the command can explain what to use instead.
 fn is_refused(arg: &Arg, command: &str) -> bool {
-    (is_among(arg, "bug") && !BUILT_IN) || (command == "serve" && is_among(arg, KAFKA))
+    (is_among(arg, "bug") && !BUILT_IN)
+        || command == "serve" && (is_among(arg, KAFKA) || is_among(arg, "derive-facts cold-jvm mutant"))
 }
 
 pub(super) fn arrange(command: Command) -> Command {
@@ -76,6 +78,10 @@ fn arrange_at(path: &str, command: Command) -> Command {
         let long = fill(&description(&arg), LONG_WIDTH);
         arg.help_heading(heading).hide(is_hidden).long_help(long).hide_short_help(true)
     });
+    // clap lists headings in the order of their first flags, and `mut_arg` moves a flag to the end.
+    let for_contributors = command.get_arguments().filter(|arg| arg.get_help_heading() == Some(CONTRIBUTORS));
+    let last: Vec<_> = for_contributors.map(|arg| arg.get_id().clone()).collect();
+    let command = last.into_iter().fold(command, |command, id| command.mut_arg(id, |arg| arg));
 
     // clap would add variables and defaults to each line, so the short list is text after an empty one.
     let (short, long) = (short_help(path, &command), command.get_after_help().cloned());
@@ -187,6 +193,20 @@ mod tests {
             let (quick, full) =
                 (Cli::parse_if_valid(line.split(' ').map(Into::into)), Cli::try_parse_from(line.split(' ')).ok());
             assert_eq!(format!("{quick:?}"), format!("{full:?}"), "{line}");
+        }
+    }
+
+    #[test]
+    fn the_last_heading_has_what_only_contributors_need() {
+        for (words, names) in [("trial --help", ["bugs", "bench"]), ("trial run --help", ["--from-wire", "--cold-jvm"])]
+        {
+            let text = help(words);
+            let commands = text.split("\nOptions:").next().filter(|_text| names[0] == "bugs").unwrap_or(&text);
+            let (before, last) = commands.split_once("For contributors:\n").unwrap();
+            assert!(!last.lines().any(|line| line.ends_with(':') && !line.starts_with(' ')), "{last}");
+            for name in names.map(|name| format!("  {name}")) {
+                assert!(last.contains(&name) && !before.contains(&name), "{name}: {text}");
+            }
         }
     }
 

@@ -1,6 +1,6 @@
-//! The arguments of `trial pack`, and those with which `trial replay` looks inside a run.
+//! The arguments with which `trial replay` looks inside a run.
 
-use super::parse_time;
+use super::values::parse_time;
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,25 +9,6 @@ use std::time::Duration;
 const SIGNALS: &str = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM";
 /// Far beyond the end of each run.
 const LATEST: Duration = Duration::from_secs(1 << 30);
-
-/// `trial pack`.
-#[derive(Args, Debug, Clone)]
-pub struct PackArgs {
-    /// The folder of a run that used an application, --system or Apache Kafka.
-    pub(crate) run: PathBuf,
-    /// The tar archive to create. The file is readable only by you.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) out: PathBuf,
-    /// Excludes files that are neither installed nor tracked by git.
-    #[arg(long)]
-    pub(crate) only_tracked: bool,
-    /// Includes a file that would otherwise be excluded. Can be repeated.
-    #[arg(long = "with-file", value_name = "FILE")]
-    pub(crate) files: Vec<PathBuf>,
-    /// Includes the current value of this environment variable. Can be repeated.
-    #[arg(long = "with-variable", value_name = "NAME")]
-    pub(crate) variables: Vec<String>,
-}
 
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct LookArgs {

@@ -1,44 +1,6 @@
-//! The arguments that give an application its input, its services and its check.
+//! The arguments that name the services and the check of an application.
 
-use clap::{Args, ValueEnum};
-use scenarios_file::Rate;
-use std::path::PathBuf;
-
-/// `--feed` and `--copies` form the group `fed`.
-#[derive(Args, Debug, Clone)]
-pub(crate) struct FeedArgs {
-    /// Creates a topic and fills it with input for the application. The application is stopped once it has committed
-    /// offsets for all the input. Can be repeated.
-    #[arg(long, value_name = "TOPIC", group = "fed", value_parser = parse_feed)]
-    pub(crate) feed: Vec<(String, Option<PathBuf>)>,
-    /// Produces the input at this rate while the application runs: `50/s`, `30/m`. By default, all input is written
-    /// before the application starts, except that `hunt` varies the rate.
-    #[arg(long, value_name = "N/s", requires = "fed", value_parser = parse_rate)]
-    pub(crate) rate: Option<Rate>,
-    /// Produces the input in bursts of this many records. --rate then sets the average rate.
-    #[arg(long, value_name = "N", requires = "rate", value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) burst: Option<u32>,
-    /// The line format of the input file, and of the input passed to --check. Default: text.
-    #[arg(long, value_name = "FORMAT", value_enum, requires = "fed")]
-    pub(crate) input_format: Option<InputFormat>,
-    /// Declares that this consumer group never commits offsets. The group is given a position only at its first start,
-    /// and later falls back to auto.offset.reset. `hunt` detects such groups automatically.
-    #[arg(long, value_name = "GROUP")]
-    pub(crate) never_commits: Vec<String>,
-    /// Declares that the application transforms values, so --copies only counts the output records per key. By default,
-    /// values are compared too if every output value matches an input record with the same key.
-    #[arg(long, requires = "copies")]
-    pub(crate) changes_values: bool,
-}
-
-#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum InputFormat {
-    /// A key, a tab and a value, or only a value.
-    Text,
-    /// An object with key, value, headers, topic, partition and timestamp, or the output of `kcat -J`.
-    #[value(alias = "kcat")]
-    Json,
-}
+use clap::Args;
 
 /// No folder of a run supplies it.
 #[derive(Args, Debug, Clone)]
@@ -53,8 +15,8 @@ pub(crate) struct CheckLine {
 /// The programs of a run besides `-- COMMAND`. No folder of a run supplies them.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct ProgramArgs {
-    /// Runs the application inside the deterministic simulation. Runs are faster than real time, and a seed reproduces
-    /// a failure. Only `hunt` needs this flag, because it defaults to real time. Requires Linux on x86-64.
+    /// Requires that the application runs inside the deterministic simulation, which needs Linux on x86-64. Without this
+    /// flag, `hunt` uses real time on other systems.
     #[arg(long)]
     pub(crate) simulated: bool,
     /// A TOML file of services to run instead of a single command. Each service runs on its own simulated host. The
@@ -92,20 +54,6 @@ impl ProgramArgs {
     pub(crate) fn file_flag(&self) -> Option<&'static str> {
         self.file().map(|_| if self.compose.is_some() { "--compose" } else { "--system" })
     }
-}
-
-fn parse_feed(text: &str) -> Result<(String, Option<PathBuf>), String> {
-    match text.split_once('=') {
-        Some(("", _) | (_, "")) => Err("expected a topic; --input names its file".to_owned()),
-        Some((topic, file)) => Ok((topic.to_owned(), Some(file.into()))),
-        None => Ok((text.to_owned(), None)),
-    }
-}
-
-fn parse_rate(text: &str) -> Result<Rate, String> {
-    text.parse()
-        .or_else(|_| format!("{text}/s").parse())
-        .map_err(|_: String| "expected 1 to 1000000 records per s, m or h: 50/s".to_owned())
 }
 
 /// A shell passes an empty line, which is what an unset variable gives.

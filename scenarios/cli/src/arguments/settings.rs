@@ -1,39 +1,49 @@
-//! `--config` can be repeated, although its released field holds only one file.
+//! The arguments that change the settings of a scenario, and its broker.
 
-use super::SettingArgs;
-use clap::{ArgMatches, Args, Command, Error, FromArgMatches};
+use super::apache_kafka::TuningArgs;
+use clap::Args;
 use std::path::PathBuf;
 
-/// The files of `--config` after the first. It adds no flag, and only reads the values of that one.
-#[derive(Debug, Clone, Default)]
-pub(super) struct LaterConfigs(Vec<PathBuf>);
-
-impl FromArgMatches for LaterConfigs {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-        Ok(LaterConfigs(matches.get_many::<PathBuf>("config").into_iter().flatten().skip(1).cloned().collect()))
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
-        if matches.contains_id("config") {
-            *self = Self::from_arg_matches(matches)?;
-        }
-        Ok(())
-    }
+/// Settings and limits of the runs of a scenario.
+#[derive(Args, Debug, Clone, Default)]
+pub(crate) struct SettingArgs {
+    /// Sets a Kafka configuration key, such as `min.insync.replicas=1`. The value applies to all nodes, topics or
+    /// clients, and overrides --config. Can be repeated.
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub(crate) set: Vec<String>,
+    /// Applies your broker configuration to all nodes. Accepts a server.properties, a Strimzi resource, a Compose file,
+    /// kafka-configs output or a broker log, and reports the keys that the simulation overrides or ignores. Can be
+    /// repeated, for example to add the controllers' file.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Vec<PathBuf>,
+    /// Rejects a scenario whose estimated memory per run exceeds this size. Default: 4GiB.
+    #[arg(long, value_name = "SIZE", env = "TRIAL_MAX_MEMORY")]
+    pub(crate) max_memory: Option<scenarios_file::Bytes>,
+    /// Ignores `fail-fast` in the scenario, so that a failed run reaches its final checks. Implied by --accept and
+    /// --baseline.
+    #[arg(long)]
+    pub(crate) run_to_end: bool,
+    /// Crashes the node that has the N-th `changed-line` event, for one second. Can be repeated.
+    #[arg(long, value_name = "N", requires = "kafka", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub(crate) crash_at_change: Vec<u32>,
+    #[command(flatten)]
+    pub(crate) broker: BrokerArgs,
 }
 
-impl Args for LaterConfigs {
-    fn augment_args(command: Command) -> Command {
-        command
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        command
-    }
-}
-
-impl SettingArgs {
-    /// All files of `--config`, in their order.
-    pub(crate) fn configs(&self) -> impl Iterator<Item = &PathBuf> {
-        self.config.iter().chain(&self.later_configs.0)
-    }
+/// The broker that the nodes run.
+#[derive(Args, Debug, Clone, Default)]
+pub(crate) struct BrokerArgs {
+    /// Runs Apache Kafka instead of the built-in broker. Accepts a version such as 4.3.1, which Maven downloads, or the
+    /// folder of a distribution or of a built checkout. Requires Java and Linux on x86-64.
+    #[arg(long, value_name = "VERSION|DIR")]
+    pub(crate) kafka: Option<String>,
+    /// Starts a fresh JVM for each Apache Kafka node instead of copying a warmed-up JVM. This is slower, and the same
+    /// seed produces a different run.
+    #[arg(long, requires = "kafka")]
+    pub(crate) cold_jvm: bool,
+    #[command(flatten)]
+    pub(crate) tuning: TuningArgs,
+    /// Checks the built-in broker from its files and network traffic alone, in the same way as Apache Kafka.
+    #[arg(long, conflicts_with = "kafka")]
+    pub(crate) derive_facts: bool,
 }

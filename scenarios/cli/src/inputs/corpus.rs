@@ -1,54 +1,36 @@
 //! `--corpus` of `explore`, `verify`, `hunt` and `merge`.
 
-use crate::commands::{INVALID_FILE, TRY_AGAIN};
 use reports::text::counted;
-use scenarios_campaign::engine::Plan;
-use scenarios_campaign::sources::corpus::{self, Search};
+use scenarios_campaign::engine::{Plan, out_folder};
+use scenarios_campaign::sources::corpus;
+use scenarios_campaign::sources::corpus::Search;
+use scenarios_program::{Error, Result};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
-use std::sync::Arc;
 
-pub(crate) fn invalid(error: io::Error) -> ExitCode {
-    eprintln!("trial: {error}");
-    ExitCode::from(INVALID_FILE)
+pub(crate) fn invalid(error: io::Error) -> Error {
+    Error::InvalidFile(error.to_string())
 }
 
 /// Fails before the runs, and not after them, if nothing could be kept.
-pub(crate) fn create(dir: &Path) -> Result<(), ExitCode> {
+pub(crate) fn create(dir: &Path) -> Result<()> {
     let writable = std::fs::create_dir_all(dir).and_then(|()| tempfile::tempfile_in(dir).map(drop));
-    writable.map_err(|error| {
-        crate::commands::refuse(&format!("--corpus {}: cannot write into this folder: {error}", dir.display()))
-    })
+    writable
+        .map_err(|error| Error::Usage(format!("--corpus {}: cannot write into this folder: {error}", dir.display())))
 }
 
-/// Where the files of variants go. They are written even by a quiet command, because nothing else repeats their runs.
-pub(crate) fn variants_folder(out: Option<&Path>) -> &Path {
-    out.unwrap_or(Path::new("target/trial"))
-}
-
-pub(crate) fn search(plan: &Plan, dir: Option<&Path>, out: Option<&Path>) -> Result<Arc<Search>, ExitCode> {
-    dir.filter(|_| plan.scenarios[0].scenario.cluster.software.apache.is_none()).map_or(Ok(()), create)?;
-    let search = Search::open(plan, dir, variants_folder(out)).map_err(invalid)?;
-    search.notes.iter().for_each(|note| eprintln!("note: {note}"));
-    Ok(search.into())
-}
-
-/// Adds the sentence about the corpus to a report. Returns an exit code if the corpus could not be written.
-pub(crate) fn report(finished: io::Result<Option<String>>, report: &mut reports::CampaignReport) -> Option<u8> {
-    match finished {
-        Ok(sentence) => report.remarks.extend(sentence),
-        Err(ref error) => {
-            let reason = format!("The corpus could not be saved: {error}");
-            report.require([checker::RequirementKind::Runs.missing("corpus", &reason)]);
-            return Some(TRY_AGAIN);
-        }
+pub(crate) fn search(plan: &Plan, dir: &Path, out: Option<&Path>) -> Result<Search> {
+    // A campaign on Apache Kafka only reads its corpus.
+    if plan.scenarios[0].scenario.cluster.software.apache.is_none() {
+        create(dir)?;
     }
-    None
+    let search = Search::open(plan, Some(dir), out_folder(out)).map_err(invalid)?;
+    search.notes.iter().for_each(|note| eprintln!("note: {note}"));
+    Ok(search)
 }
 
 /// Adds the corpora in these folders and their subfolders to the one in `dir`. Returns the folders that had one.
-pub(crate) fn merge<'a>(folders: &'a [PathBuf], dir: &Path, is_quiet: bool) -> Result<Vec<&'a PathBuf>, ExitCode> {
+pub(crate) fn merge<'a>(folders: &'a [PathBuf], dir: &Path, is_quiet: bool) -> Result<Vec<&'a PathBuf>> {
     create(dir)?;
     let (mut files, mut sources) = (Vec::new(), Vec::new());
     for folder in folders.iter().filter(|folder| folder.is_dir()) {

@@ -1,16 +1,15 @@
 //! The input of an application and what is expected of it, from the arguments and their files.
 
 use crate::arguments::{ApplicationArgs, Expectation, InputFormat};
-use crate::commands::{INVALID_FILE, refuse};
 use bytes::Bytes;
 use scenarios_application::{
     Details, Feed, Goal, Guarantee, MAX_RECORDS, MAX_TIME_LIMIT, generated_records, is_of_kcat, read_json_records,
     read_records,
 };
 use scenarios_file::Scenario;
+use scenarios_program::{Error, Result};
 use std::io::Read;
 use std::path::Path;
-use std::process::ExitCode;
 
 const DEFAULT_RECORDS: u32 = 300;
 const MAX_INPUT_MIB: u64 = 128;
@@ -21,11 +20,11 @@ type Record = ((Bytes, Bytes), Details);
 
 /// The arguments that give another run the same copies, without quotes.
 pub(crate) fn copy_flags(args: &ApplicationArgs) -> Vec<String> {
-    let expectation = args.expect.and_then(|expectation| clap::ValueEnum::to_possible_value(&expectation));
+    let expectation = args.expectation().and_then(|expectation| clap::ValueEnum::to_possible_value(&expectation));
     let flags = [
         ("--copies", args.copies.as_ref().map(|(input, output)| format!("{input}:{output}"))),
-        ("--rate", args.feeding.rate.map(|rate| rate.to_string())),
-        ("--burst", args.feeding.burst.map(|count| count.to_string())),
+        ("--rate", args.rate.map(|rate| rate.to_string())),
+        ("--burst", args.burst.map(|count| count.to_string())),
         ("--input-format", is_json(args).then(|| "json".to_owned())),
         ("--expect", expectation.map(|value| value.get_name().to_owned())),
         ("--input", args.input.as_ref().map(|path| path.display().to_string())),
@@ -38,51 +37,53 @@ pub(crate) fn copy_flags(args: &ApplicationArgs) -> Vec<String> {
         Some(value) => vec![flag.to_owned(), value],
         None => Vec::new(),
     };
-    let feeds = args.feeding.feed.iter().map(|(topic, file)| {
+    let feeds = args.feed.iter().map(|(topic, file)| {
         ("--feed", Some(file.as_ref().map_or(topic.clone(), |file| format!("{topic}={}", file.display()))))
     });
-    let groups = args.feeding.never_commits.iter().map(|group| ("--never-commits", Some(group.clone())));
-    let switch = args.feeding.changes_values.then(|| "--changes-values".to_owned());
+    let groups = args.never_commits.iter().map(|group| ("--never-commits", Some(group.clone())));
+    let switch = args.changes_values.then(|| "--changes-values".to_owned());
     feeds.chain(flags).chain(groups).flat_map(words).chain(switch).collect()
 }
 
 fn is_json(args: &ApplicationArgs) -> bool {
-    args.feeding.input_format == Some(InputFormat::Json)
+    args.input_format == Some(InputFormat::Json)
 }
 
 /// `is_system`: the application has services.
-pub(crate) fn goal(args: &ApplicationArgs, has_check: bool, is_system: bool) -> Result<Goal, ExitCode> {
+pub(crate) fn goal(args: &ApplicationArgs, has_check: bool, is_system: bool) -> Result<Goal> {
     let goal = Goal {
         feed: feed(args)?,
         quiet_time: args.quiet_time,
         has_check,
-        groups_without_commits: args.feeding.never_commits.clone(),
-        changes_values: args.feeding.changes_values,
+        groups_without_commits: args.never_commits.clone(),
+        changes_values: args.changes_values,
         ..Goal::default()
     };
     if goal.quiet_time.is_some() && goal.feed.is_none() && !is_system {
-        return Err(refuse("--quiet-time needs --copies, --feed or --system"));
+        return Err(Error::usage("--quiet-time needs --copies, --feed or --system"));
     }
     if !goal.groups_without_commits.is_empty() && goal.feed.is_none() && !is_system {
-        return Err(refuse("--never-commits needs --copies, --feed or --system"));
+        return Err(Error::usage("--never-commits needs --copies, --feed or --system"));
     }
     if goal.feeding_time() >= MAX_TIME_LIMIT {
-        return Err(refuse("at this --rate, the input takes 12h or more, which is the limit of a run"));
+        return Err(Error::usage("at this --rate, the input takes 12h or more, which is the limit of a run"));
     }
     Ok(goal)
 }
 
-fn feed(args: &ApplicationArgs) -> Result<Option<Feed>, ExitCode> {
+fn feed(args: &ApplicationArgs) -> Result<Option<Feed>> {
     let (sources, outputs) = match args.copies.clone() {
         Some((input, outputs)) => (vec![(input, None)], outputs.split(',').map(str::to_owned).collect()),
-        None => (args.feeding.feed.clone(), Vec::new()),
+        None => (args.feed.clone(), Vec::new()),
     };
     let Some((input, _)) = sources.first().cloned() else { return Ok(None) };
-    let guarantee = match args.expect {
+    let guarantee = match args.expectation() {
         None => None,
         Some(Expectation::SameResult) => Some(Guarantee::SameResult),
         Some(_) if outputs.is_empty() => {
-            return Err(refuse("this --expect needs --copies; with --feed, use --check or `--expect same-result`"));
+            return Err(Error::usage(
+                "this --expect needs --copies; with --feed, use --check or `--expect same-result`",
+            ));
         }
         Some(Expectation::AtLeastOnce) => Some(Guarantee::AtLeastOnce),
         Some(Expectation::ExactlyOnce) => Some(Guarantee::ExactlyOnce),
@@ -90,29 +91,26 @@ fn feed(args: &ApplicationArgs) -> Result<Option<Feed>, ExitCode> {
 
     let files = sources.iter().filter(|(_, file)| file.is_some()).count();
     if files == sources.len() && (args.input.is_some() || args.records.is_some()) {
-        return Err(refuse("--feed names a file; remove --input and --records"));
+        return Err(Error::usage("--feed names a file; remove --input and --records"));
     }
     if files == 0 && args.input.is_none() && args.null_marker.is_some() {
-        return Err(refuse("--null-marker needs --input"));
+        return Err(Error::usage("--null-marker needs --input"));
     }
 
     let mut all = Vec::new();
     for (topic, file) in &sources {
         let mut records = match file.as_ref().or(args.input.as_ref()) {
             None => plain(generated_records(args.records.unwrap_or(DEFAULT_RECORDS) as usize)),
-            Some(path) => {
-                read_input(path, args).and_then(|records| route(records, topic, &outputs)).map_err(|why| {
-                    eprintln!("trial: {}: {why}", path.display());
-                    ExitCode::from(INVALID_FILE)
-                })?
-            }
+            Some(path) => read_input(path, args)
+                .and_then(|records| route(records, topic, &outputs))
+                .map_err(|why| Error::invalid_file(path, why))?,
         };
         if *topic != input {
             records.iter_mut().for_each(|(_, details)| _ = details.topic.get_or_insert_with(|| topic.clone()));
         }
         all.extend(records);
         if all.len() > MAX_RECORDS {
-            return Err(refuse(&format!("the feeds have more than {MAX_RECORDS} records together")));
+            return Err(Error::Usage(format!("the feeds have more than {MAX_RECORDS} records together")));
         }
     }
 
@@ -129,8 +127,8 @@ fn feed(args: &ApplicationArgs) -> Result<Option<Feed>, ExitCode> {
         details,
         has_aborted: guarantee == Some(Guarantee::ExactlyOnce) && has_free_key,
         null_marker: args.null_marker.clone().map(Into::into),
-        interval: args.feeding.rate.map(|rate| rate.interval()),
-        burst: args.feeding.burst,
+        interval: args.rate.map(|rate| rate.interval()),
+        burst: args.burst,
         is_json: is_json(args),
     }))
 }
@@ -158,7 +156,7 @@ fn read_input(path: &Path, args: &ApplicationArgs) -> Result<Vec<Record>, String
     }
 
     let records = read_records(&bytes.into())?;
-    if args.feeding.input_format.is_none() && is_of_kcat(&records[0].1) {
+    if args.input_format.is_none() && is_of_kcat(&records[0].1) {
         eprintln!(
             "note: {}: each line is one value; for the output of `kcat -J`, add --input-format json",
             path.display()
@@ -185,7 +183,7 @@ fn route(mut records: Vec<Record>, topic: &str, outputs: &[String]) -> Result<Ve
 }
 
 /// Refuses a record for a partition that `--topic` or the scenario has left out.
-pub(crate) fn check_partitions(scenario: &Scenario, feed: &Feed) -> Result<(), ExitCode> {
+pub(crate) fn check_partitions(scenario: &Scenario, feed: &Feed) -> Result<()> {
     for (index, Details { partition, line, .. }) in feed.details.iter().enumerate() {
         if let Some(partition) = *partition
             && let Some(topic) = scenario.topics.iter().find(|topic| topic.name == feed.topic(index))
@@ -193,10 +191,9 @@ pub(crate) fn check_partitions(scenario: &Scenario, feed: &Feed) -> Result<(), E
         {
             let name = &topic.name;
             let last = topic.partitions - 1;
-            eprintln!(
-                "trial: line {line} of the input has partition {partition}, but the last one of {name} is {last}"
-            );
-            return Err(ExitCode::from(INVALID_FILE));
+            return Err(Error::InvalidFile(format!(
+                "line {line} of the input has partition {partition}, but the last one of {name} is {last}"
+            )));
         }
     }
     Ok(())

@@ -1,45 +1,34 @@
 //! `--baseline` and `--accept`.
 
-use super::settings::{read_file, refuse, software_of};
-use crate::arguments::{BrokerArgs, GateArgs};
-use crate::commands::INVALID_FILE;
-use scenarios_campaign::baseline::{Accepted, Gate};
+use super::settings::{read_file, software_of};
+use crate::arguments::{BaselineArgs, BrokerArgs, CampaignArgs};
+use broker_types::OneLine;
+use scenarios_campaign::baseline::{Accepted, KnownFailures};
 use scenarios_file::Tuning;
-use std::path::Path;
-use std::process::ExitCode;
+use scenarios_program::{Error, Result};
 
-fn read_accepted(path: &Path) -> Result<Accepted, String> {
-    let bytes = read_file(path).map_err(|error| error.to_string())?;
-    if bytes.contains(&0) {
-        return Err("it is UTF-16 or binary; save it as UTF-8".to_owned());
+/// The failures that the file of `--accept` lists.
+pub(crate) fn accepted(args: &CampaignArgs) -> Result<KnownFailures> {
+    let mut known = KnownFailures::default();
+    if let Some(path) = &args.accept {
+        let text = read_file(path).and_then(|bytes| user_text::decode(&bytes).map_err(std::io::Error::other));
+        let parsed = text.map_err(|error| error.to_string()).and_then(|text| Accepted::parse(&text));
+        known.accepted = parsed.map_err(|why| Error::invalid_file(path, OneLine(why)))?;
     }
-    Accepted::parse(&String::from_utf8_lossy(&bytes))
-}
-
-impl GateArgs {
-    /// Whether some failures may be tolerated.
-    pub(crate) fn is_given(&self) -> bool {
-        self.baseline.is_some() || self.accept.is_some()
-    }
+    Ok(known)
 }
 
 /// Makes the baseline the default of `--changes-since`. It is part of each run's command, because watched methods change a run.
-pub(crate) fn watch_changes(args: &GateArgs, tested: &mut BrokerArgs) {
+pub(crate) fn watch_changes(args: &BaselineArgs, tested: &mut BrokerArgs) {
     if tested.tuning.changes_since.is_none() && !tested.tuning.no_agent {
-        tested.tuning.changes_since.clone_from(&args.baseline);
+        tested.tuning.changes_since.clone_from(&args.version);
     }
 }
 
-/// # Errors
-/// The exit code, after the error was printed.
-pub(crate) fn read(args: &GateArgs, tested: &BrokerArgs) -> Result<Gate, ExitCode> {
-    let accepted = args
-        .accept
-        .as_deref()
-        .map(|path| read_accepted(path).map_err(|why| refuse(&path.display().to_string(), &[why], INVALID_FILE)));
-    let mut gate = Gate::default();
-    gate.accepted = accepted.transpose()?.unwrap_or_default();
-    let Some((baseline, first)) = args.baseline.as_ref().zip(tested.kafka.as_ref()) else { return Ok(gate) };
+/// The accepted failures, and the baseline of the `tested` Kafka.
+pub(crate) fn read(campaign: &CampaignArgs, args: &BaselineArgs, tested: &BrokerArgs) -> Result<KnownFailures> {
+    let mut known = accepted(campaign)?;
+    let Some((baseline, first)) = args.version.as_ref().zip(tested.kafka.as_ref()) else { return Ok(known) };
 
     // It takes the place of the version that would get the patches.
     let mut tuning: Tuning = tested.tuning.clone().into();
@@ -51,6 +40,6 @@ pub(crate) fn read(args: &GateArgs, tested: &BrokerArgs) -> Result<Gate, ExitCod
     let software = software_of(first, &tuning, tested.cold_jvm, &Default::default())
         .map_err(|error| super::settings::unavailable("--baseline", error))?;
 
-    gate.baseline = Some(software);
-    Ok(gate)
+    known.baseline = Some(software);
+    Ok(known)
 }

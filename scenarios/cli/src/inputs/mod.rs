@@ -2,12 +2,13 @@
 
 pub(crate) mod corpus;
 pub(crate) mod folders;
-mod input_records;
+pub(crate) mod input_records;
+pub(crate) mod jobs;
 pub(crate) mod known_failures;
 pub(crate) mod real_time_application;
 pub(crate) mod run_folder;
 pub(crate) mod selection;
-mod services;
+pub(crate) mod services;
 pub(crate) mod settings;
 pub(crate) mod simulated_application;
 pub(crate) mod stored_report;

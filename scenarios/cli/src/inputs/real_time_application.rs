@@ -1,16 +1,14 @@
-//! The scenario and the service that `trial serve` and `trial hunt` make of their common arguments.
+//! The scenario and the service of an application that runs in real time, for `serve` and `hunt`.
 
 use super::input_records::{check_partitions, copy_flags, goal};
-use super::selection::{load_scenario_for, selected_bug};
+use super::selection::load_scenario_for;
 use super::settings::Settings;
-use crate::arguments::{ApplicationArgs, Common};
-use crate::commands::campaigns::signals::signals;
-use crate::commands::{USAGE, color};
-use broker_types::planted::Bug;
+use crate::arguments::{ApplicationArgs, Common, SettingArgs};
 use scenarios_application::real_time::Service;
 use scenarios_application::{Goal, add_defaults, extend_retention};
+use scenarios_campaign::engine::watch_signals;
 use scenarios_file::{ClientKind, Expect, Scenario};
-use std::process::ExitCode;
+use scenarios_program::{Error, Result};
 use std::time::{Duration, SystemTime};
 
 /// The cluster without a scenario. Its links are as fast as a loopback interface.
@@ -36,51 +34,56 @@ consume = { topic = "demo", group = "readers", members = 1 }
 
 pub(crate) struct Prepared {
     pub(crate) scenario: Scenario,
-    pub(crate) bug: Option<Bug>,
+
     /// It has no command yet.
     pub(crate) service: Service,
 }
 
-/// # Errors
-/// The exit code, after the error was printed.
-pub(crate) fn prepare(
-    args: &ApplicationArgs,
-    check: Option<&str>,
-    common: &Common,
-    time_limit: Duration,
-    keeps_workloads: bool,
-) -> Result<Prepared, ExitCode> {
-    let mut scenario = match &args.scenario {
-        Some(named) => load_scenario_for(ClientKind::Outside, named, color(common))?.scenario,
-        None if keeps_workloads => [HEALTHY, DEMO].concat().parse().expect("it is valid"),
-        None => healthy(),
-    };
-    let named = args.scenario.as_deref().unwrap_or("serve");
-    replace_workloads(&mut scenario, args.scenario.as_deref().filter(|_| !common.quiet), keeps_workloads);
-    let goal = goal(args, check.is_some(), false)?;
-    add_defaults(&mut scenario, &args.topic, &goal, args.max_size.0);
-    extend_retention(&mut scenario, &goal, end_of_year_ms());
-    check_topics(&scenario, &goal)?;
-    if args.settings.broker.kafka.is_some() || args.settings.broker.derive_facts {
-        eprintln!("trial: --kafka and --derive-facts do not apply in real time; use `run` or `hunt --simulated`");
-        return Err(ExitCode::from(USAGE));
+/// What the command line asks for.
+pub(crate) struct Request<'a> {
+    pub(crate) scenario: Option<&'a str>,
+    pub(crate) application: &'a ApplicationArgs,
+    pub(crate) settings: &'a SettingArgs,
+    pub(crate) check: Option<&'a str>,
+    /// The default of `--time-limit`.
+    pub(crate) time_limit: Duration,
+    pub(crate) keeps_workloads: bool,
+}
+
+impl Request<'_> {
+    pub(crate) fn prepare(&self, common: &Common) -> Result<Prepared> {
+        let Request { application, settings, check, keeps_workloads, .. } = *self;
+        let mut scenario = match self.scenario {
+            Some(named) => load_scenario_for(ClientKind::Outside, named, common.is_colored())?.scenario,
+            None if keeps_workloads => [HEALTHY, DEMO].concat().parse().expect("it is valid"),
+            None => healthy(),
+        };
+        replace_workloads(&mut scenario, if common.quiet { None } else { self.scenario }, keeps_workloads);
+        let goal = goal(application, check.is_some(), false)?;
+        add_defaults(&mut scenario, &application.topic, &goal, application.max_bytes());
+        extend_retention(&mut scenario, &goal, end_of_year_ms());
+        check_topics(&scenario, &goal)?;
+        if settings.broker.kafka.is_some() || settings.broker.derive_facts {
+            return Err(Error::usage("--kafka and --derive-facts do not apply in real time; use `run` or `hunt`"));
+        }
+        Settings::read(settings)?.apply(self.scenario.unwrap_or("serve"), &mut scenario, None)?;
+
+        let service = Service {
+            port: 0,
+            tls: false,
+            users: Vec::new(),
+            command: None,
+            keeps_output: false,
+            restarts: application.restarts.unwrap_or(0),
+            time_limit: application.time_limit.unwrap_or(self.time_limit),
+            max_bytes: application.max_bytes(),
+            goal,
+            check: check.map(str::to_owned),
+            copy_flags: copy_flags(application),
+            signal: watch_signals(),
+        };
+        Ok(Prepared { scenario, service })
     }
-    Settings::read(&args.settings)?.apply(named, &mut scenario, None)?;
-    let service = Service {
-        port: 0,
-        tls: false,
-        users: Vec::new(),
-        command: None,
-        keeps_output: false,
-        restarts: args.restarts,
-        time_limit: args.time_limit.unwrap_or(time_limit),
-        max_bytes: args.max_size.0,
-        goal,
-        check: check.map(str::to_owned),
-        copy_flags: copy_flags(args),
-        signal: signals(),
-    };
-    Ok(Prepared { scenario, bug: selected_bug(args.bug.as_deref())?, service })
 }
 
 /// A time at most a year from now. The present time would give each shard of a hunt a different scenario.
@@ -114,16 +117,13 @@ pub(crate) fn replace_workloads(scenario: &mut Scenario, named: Option<&str>, ke
     scenario.workloads.retain(|_| keeps_workloads);
 }
 
-pub(crate) fn check_topics(scenario: &Scenario, goal: &Goal) -> Result<(), ExitCode> {
+pub(crate) fn check_topics(scenario: &Scenario, goal: &Goal) -> Result<()> {
     goal.feed.iter().try_for_each(|feed| check_partitions(scenario, feed))?;
 
     // The grammar knows which names and sizes are valid.
     let errors =
         scenarios_file::parse_for(ClientKind::Outside, "", &scenario.to_toml()).err().map(|errors| errors.errors);
     let Some(error) = errors.iter().flatten().next() else { return Ok(()) };
-    eprintln!(
-        "trial: --feed, --topic or --copies: {}",
-        [&error.message].into_iter().chain(&error.help).cloned().collect::<Vec<_>>().join("; ")
-    );
-    Err(ExitCode::from(USAGE))
+    let why = Vec::from_iter([&error.message].into_iter().chain(&error.help).cloned()).join("; ");
+    Err(Error::Usage(format!("--feed, --topic or --copies: {why}")))
 }

@@ -3,16 +3,16 @@
 use super::selection::{load_scenario_for, selected_bug};
 use super::simulated_application;
 use crate::arguments::BrokerArgs;
-use crate::commands::{INVALID_FILE, STALE};
 use broker_security::TestUser;
-use reports::RunReport;
 use reports::guests::Inputs;
+use reports::{Fingerprint, RunReport};
 use scenarios_application::simulated::{Application, COMMAND_OPTIONS, CommandOptions};
 use scenarios_application::{Finished, MAX_SIZE, RECORDING, Recording};
 use scenarios_campaign::engine::determinism::{first_difference, read_checkpoints};
 use scenarios_file::{ClientKind, Loaded, Scenario, Software};
 use scenarios_host::machine::bundle::Bundle;
 use scenarios_host::machine::{MACHINE, Machine, Record};
+use scenarios_program::{Error, Result};
 use scenarios_runner::phases::Options;
 use scenarios_spec::folder::CHECKPOINTS;
 use scenarios_spec::stored::{SPEC, StoredClients, StoredSpec};
@@ -22,7 +22,6 @@ use sim::trace::Checkpoint;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,8 +43,7 @@ pub(crate) struct Recorded {
     bug: Option<String>,
     /// The commit of the build that wrote the folder.
     commit: String,
-    /// In hex.
-    fingerprint: String,
+    fingerprint: Fingerprint,
     checkpoints: Vec<Checkpoint>,
     /// The options of a command that ran inside the world, and what its run depended on.
     guests: Option<(CommandOptions, Inputs)>,
@@ -82,7 +80,7 @@ pub(crate) fn folder_of(path: &Path) -> PathBuf {
     }
 }
 
-fn read_guests(folder: Folder<'_>, results: &Value) -> Result<(CommandOptions, Inputs), ExitCode> {
+fn read_guests(folder: Folder<'_>, results: &Value) -> Result<(CommandOptions, Inputs)> {
     let inputs =
         serde_json::from_value(results["guests"]["inputs"].clone()).map_err(|error| invalid(folder, RESULTS, error))?;
     let options = CommandOptions::decode(&read_bytes(folder, COMMAND_OPTIONS)?)
@@ -96,28 +94,26 @@ fn tuning_flags(kafka: &Value) -> String {
     words.fold(String::new(), |line, word| format!("{line} {}", scenarios_program::shell::quote(word)))
 }
 
-fn read_spec(folder: Folder<'_>, results: &Value) -> Result<StoredSpec, ExitCode> {
+fn read_spec(folder: Folder<'_>, results: &Value) -> Result<StoredSpec> {
     if !folder.has(SPEC) {
         return Ok(StoredSpec::of_older_folder(folder.path, results));
     }
-    serde_json::from_str(read_text(folder, SPEC)?.trim_start_matches('\u{feff}'))
-        .map_err(|error| invalid(folder, SPEC, error))
+    serde_json::from_str(&read_text(folder, SPEC)?).map_err(|error| invalid(folder, SPEC, error))
 }
 
-fn read_recording(folder: Folder<'_>) -> Result<Recording, ExitCode> {
+fn read_recording(folder: Folder<'_>) -> Result<Recording> {
     let mut bytes = Vec::new();
     let read = open(folder, RECORDING)?.take(2 * MAX_SIZE).read_to_end(&mut bytes).map_err(|error| error.to_string());
     read.and_then(|_| Recording::decode(&bytes)).map_err(|why| invalid(folder, RECORDING, why))
 }
 
-/// Prints why a file of a folder cannot be used, and returns the exit code.
-pub(crate) fn invalid<'a>(folder: impl Into<Folder<'a>>, name: &str, why: impl std::fmt::Display) -> ExitCode {
-    eprintln!("trial: {}: {name}: {why}", folder.into().path.display());
-    ExitCode::from(INVALID_FILE)
+/// Why a file of a folder cannot be used.
+pub(crate) fn invalid<'a>(folder: impl Into<Folder<'a>>, name: &str, why: impl std::fmt::Display) -> Error {
+    Error::invalid_file(folder.into().path, format!("{name}: {why}"))
 }
 
 /// Opens a file of a folder. Devices and pipes are refused, because they may never end.
-pub(crate) fn open<'a>(folder: impl Into<Folder<'a>>, name: &str) -> Result<File, ExitCode> {
+pub(crate) fn open<'a>(folder: impl Into<Folder<'a>>, name: &str) -> Result<File> {
     let folder = folder.into();
     if let Some(bundle) = folder.bundle {
         return bundle.file_of_run(name).map_err(|error| invalid(folder, name, error));
@@ -129,39 +125,30 @@ pub(crate) fn open<'a>(folder: impl Into<Folder<'a>>, name: &str) -> Result<File
     File::open(path).map_err(|error| invalid(folder, name, error))
 }
 
-pub(crate) fn read_bytes(folder: Folder<'_>, name: &str) -> Result<Vec<u8>, ExitCode> {
-    let mut file = open(folder, name)?.take((MAX_TEXT_MIB << 20) + 1);
-    let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes).map_err(|error| invalid(folder, name, error))?;
-    if file.limit() == 0 {
-        return Err(invalid(folder, name, format!("it has more than {MAX_TEXT_MIB} MiB")));
-    }
-    Ok(bytes)
+pub(crate) fn read_bytes(folder: Folder<'_>, name: &str) -> Result<Vec<u8>> {
+    user_text::read_bytes(open(folder, name)?, MAX_TEXT_MIB << 20).map_err(|error| invalid(folder, name, error))
 }
 
-pub(crate) fn read_text<'a>(folder: impl Into<Folder<'a>> + Copy, name: &str) -> Result<String, ExitCode> {
-    std::io::read_to_string(&read_bytes(folder.into(), name)?[..]).map_err(|error| invalid(folder, name, error))
+pub(crate) fn read_text<'a>(folder: impl Into<Folder<'a>> + Copy, name: &str) -> Result<String> {
+    user_text::decode(&read_bytes(folder.into(), name)?).map_err(|error| invalid(folder, name, error))
 }
 
-pub(crate) fn read_record(folder: &Path) -> Result<Record, ExitCode> {
+pub(crate) fn read_record(folder: &Path) -> Result<Record> {
     Record::decode(&read_text(folder, MACHINE)?).map_err(|why| invalid(folder, MACHINE, why))
 }
 
-pub(crate) fn read_results<'a>(folder: impl Into<Folder<'a>> + Copy) -> Result<Value, ExitCode> {
+pub(crate) fn read_results<'a>(folder: impl Into<Folder<'a>> + Copy) -> Result<Value> {
     let text = read_text(folder, RESULTS)?;
-    serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| invalid(folder, RESULTS, error))
+    serde_json::from_str(&text).map_err(|error| invalid(folder, RESULTS, error))
 }
 
 impl Recorded {
     /// Reads the folder of a run.
-    ///
-    /// # Errors
-    /// The exit code, after the error was printed.
-    pub(crate) fn load<'a>(folder: impl Into<Folder<'a>>) -> Result<Self, ExitCode> {
+    pub(crate) fn load<'a>(folder: impl Into<Folder<'a>>) -> Result<Self> {
         let folder = folder.into();
         let results = read_results(folder)?;
         let text = |key: &str| results.get(key).and_then(Value::as_str);
-        let (Some(_), Some(fingerprint)) = (text("seed"), text("fingerprint")) else {
+        let (Some(_), Some(fingerprint)) = (text("seed"), text("fingerprint").and_then(|hex| hex.parse().ok())) else {
             return Err(invalid(folder, RESULTS, "it has no seed or no fingerprint"));
         };
         let stored = read_spec(folder, &results)?;
@@ -196,7 +183,7 @@ impl Recorded {
             source: in_catalog.map_or((file, source), |found| (found.file, found.text)),
             bug: stored.bug,
             commit: text("commit").unwrap_or("unknown").to_owned(),
-            fingerprint: fingerprint.to_owned(),
+            fingerprint,
             checkpoints: read_checkpoints(&read_text(folder, CHECKPOINTS)?),
             kafka: results["kafka"].clone(),
             guests,
@@ -245,8 +232,8 @@ impl Recorded {
     /// The arguments for the run's broker, with the Apache Kafka that the user has typed. `verb` is the command of `trial`.
     ///
     /// # Errors
-    /// The exit code, after the error was printed. Without `--kafka`, that has the line to type.
-    pub(crate) fn broker(&self, (verb, folder): (&str, &Path), typed: BrokerArgs) -> Result<BrokerArgs, ExitCode> {
+    /// Without `--kafka`, the error has the line to type.
+    pub(crate) fn broker(&self, (verb, folder): (&str, &Path), typed: BrokerArgs) -> Result<BrokerArgs> {
         if !self.kafka["version"].is_string() || typed.kafka.is_some() {
             return Ok(BrokerArgs {
                 derive_facts: self.spec.scenario.cluster.software.is_derived,
@@ -255,10 +242,7 @@ impl Recorded {
             });
         }
         let why = "this run had Apache Kafka, which only runs if you name its version or its folder";
-        Err(crate::commands::refuse(&format!(
-            "{why}. Read this line before you run it:\n       {}",
-            self.line_to_type((verb, folder))
-        )))
+        Err(Error::Usage(format!("{why}. Read this line before you run it:\n{}", self.line_to_type((verb, folder)))))
     }
 
     /// Lets later runs use that broker.
@@ -267,7 +251,7 @@ impl Recorded {
         machine: &Machine,
         command: (&str, &Path),
         typed: BrokerArgs,
-    ) -> Result<(), ExitCode> {
+    ) -> Result<()> {
         let software = super::settings::software_on(machine, &self.broker(command, typed)?)?;
         if let Some(why) = scenarios_spec::refusals(&software, &self.spec.scenario).first() {
             return Err(invalid(command.1, SCENARIO, why));
@@ -328,13 +312,13 @@ impl Recorded {
     /// The run's application with the command that the user has typed; `None` if it had none. `verb` is the command of `trial`.
     ///
     /// # Errors
-    /// The exit code, after the error was printed. Without a command, that has the line to type.
+    /// Without a command, the error has the line to type.
     pub(crate) fn application(
         &self,
         command: (&str, &Path),
         users: &[TestUser],
         typed: simulated_application::Typed<'_>,
-    ) -> Result<Option<Application>, ExitCode> {
+    ) -> Result<Option<Application>> {
         self.typed_application(command, users, typed, None)?
             .map(|typed| simulated_application::set_up(typed, &Machine::default()))
             .transpose()
@@ -347,7 +331,7 @@ impl Recorded {
         users: &[TestUser],
         typed @ (programs, command): simulated_application::Typed<'_>,
         bundle: Option<&Bundle>,
-    ) -> Result<Option<Application>, ExitCode> {
+    ) -> Result<Option<Application>> {
         let has_programs = !command.is_empty() || programs.file().is_some();
         let Some((options, _)) = &self.guests else {
             let why =
@@ -355,7 +339,7 @@ impl Recorded {
             return if !has_programs && programs.check.line.is_none() && users.is_empty() {
                 Ok(None)
             } else {
-                Err(crate::commands::refuse(&why))
+                Err(Error::usage(why))
             };
         };
         let why = match () {
@@ -374,7 +358,7 @@ impl Recorded {
             }
         };
         let line = self.line_to_type((verb, folder));
-        Err(crate::commands::refuse(&format!("{why}. Read this line before you run it:\n       {line}")))
+        Err(Error::Usage(format!("{why}. Read this line before you run it:\n{line}")))
     }
 
     pub(crate) fn commit(&self) -> &str {
@@ -387,35 +371,35 @@ impl Recorded {
     }
 
     /// Runs it again. Fails if this build does not run it as the recorded one did.
-    ///
-    /// # Errors
-    /// The exit code, after the error was printed.
-    pub(crate) fn run_unchanged(&self, folder: &Path, capture: Option<PathBuf>) -> Result<RunReport, ExitCode> {
+    pub(crate) fn run_unchanged(&self, folder: &Path, capture: Option<PathBuf>) -> Result<RunReport> {
         if self.guests.is_some() {
             let why = "this needs the run's command again, which only `trial replay FOLDER -- COMMAND` starts";
-            return Err(crate::commands::refuse(&format!("{}: {why}", folder.display())));
+            return Err(Error::Usage(format!("{}: {why}", folder.display())));
         }
         if !self.kafka.is_null() {
             let why = "this needs Apache Kafka again, which only `trial replay FOLDER --kafka VERSION` starts";
-            return Err(crate::commands::refuse(&format!("{}: {why}", folder.display())));
+            return Err(Error::Usage(format!("{}: {why}", folder.display())));
         }
         let Finished { report, checkpoints, .. } =
             self.spec(None, None)?.run(&Options { capture, ..Options::default() });
         let Some(how) = self.difference(&report, &checkpoints) else { return Ok(report) };
-        eprintln!("trial: this build runs the seed differently than the one that wrote {}: {how}", folder.display());
-        eprintln!("       check out the same commit ({}), or run the seed again: {}", self.commit, report.reproduce);
-        Err(ExitCode::from(STALE))
+        let advice =
+            format!("check out the same commit ({}), or run the seed again: {}", self.commit, report.reproduce);
+        let folder = folder.display();
+        Err(Error::Stale(format!(
+            "this build runs the seed differently than the one that wrote {folder}: {how}\n{advice}"
+        )))
     }
 
     /// The run with the application that the user has typed, up to `until` if that is earlier.
-    pub(crate) fn spec(&self, application: Option<Application>, until: Option<Duration>) -> Result<RunSpec, ExitCode> {
+    pub(crate) fn spec(&self, application: Option<Application>, until: Option<Duration>) -> Result<RunSpec> {
         let clients = application.map_or(self.spec.clients.clone(), |typed| ClientSpec::Simulated(Arc::new(typed)));
         Ok(RunSpec { clients, until, bug: selected_bug(self.bug.as_deref())?, ..self.spec.clone() })
     }
 
     /// Where the new run starts to differ from the recorded one; `None` if they are the same.
     pub(crate) fn difference(&self, report: &RunReport, checkpoints: &[Checkpoint]) -> Option<String> {
-        let is_same = format!("{:032x}", report.fingerprint) == self.fingerprint;
+        let is_same = report.fingerprint == self.fingerprint.0;
         (!is_same).then(|| first_difference(&self.checkpoints, checkpoints))
     }
 }

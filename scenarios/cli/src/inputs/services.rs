@@ -2,28 +2,25 @@
 //! services.
 
 use crate::arguments::ProgramArgs;
-use crate::commands::INVALID_FILE;
 use scenarios_application::simulated::{Compose, Member, read_compose, read_system, resolve_images};
 use scenarios_file::MAX_FILE_BYTES;
 use scenarios_host::machine::Place;
 use scenarios_host::machine::bundle::Bundle;
+use scenarios_program::{Error, Result};
 use sim_guest::{LocalFiles, RealFiles};
-use std::io::{self, Read};
+use std::io;
+use std::io::Read;
 use std::path::Path;
-use std::process::ExitCode;
 
 const NOT_PACKED: &str = "the bundle lacks it; `pack` takes it only with --with-file";
 
 /// `recorded` is the file of a stored run.
-///
-/// # Errors
-/// The exit code, after the error was printed.
 pub(crate) fn read(
     file: &str,
     programs: &ProgramArgs,
     recorded: Option<&str>,
     bundle: Option<&Bundle>,
-) -> Result<(Vec<Member>, Compose), ExitCode> {
+) -> Result<(Vec<Member>, Compose)> {
     let read = || {
         let packed = bundle.map(|bundle| packed_path(bundle, file, recorded).map(|path| (bundle, path))).transpose()?;
         let (mut members, mut compose) = match programs.compose {
@@ -36,10 +33,7 @@ pub(crate) fn read(
         }
         resolve_images(&mut members, &programs.images).map(|()| (members, compose))
     };
-    read().map_err(|why: String| {
-        eprintln!("trial: {file}: {}", broker_types::OneLine(&why));
-        ExitCode::from(INVALID_FILE)
-    })
+    read().map_err(|why: String| Error::invalid_file(file, broker_types::OneLine(&why)))
 }
 
 /// The file that the recorded run had. `typed` must have its name, so that no other one seems to run.

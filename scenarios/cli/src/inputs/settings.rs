@@ -1,16 +1,14 @@
 //! `--set`, `--config`, `--max-memory` and `--kafka`.
 
 use crate::arguments::{BrokerArgs, SettingArgs};
-use crate::commands::{INVALID_FILE, USAGE};
 use scenarios_apache::{Apache, Unavailable};
 use scenarios_application::simulated::Application;
-use scenarios_file::{Bytes, Config, MAX_FILE_BYTES, Overrides, Scenario};
-use scenarios_file::{Software, Tuning};
+use scenarios_campaign::sources::objections;
+use scenarios_file::{Bytes, Config, MAX_FILE_BYTES, Overrides, Scenario, Software, Tuning};
 use scenarios_host::machine::Machine;
-use scenarios_runner::phases::{MAX_MEMORY, refused_workloads, unmet_needs};
-use std::io::Error;
+use scenarios_program::{Error, Result};
+use scenarios_runner::phases::MAX_MEMORY;
 use std::path::Path;
-use std::process::ExitCode;
 use std::time::Duration;
 
 pub(crate) struct Settings {
@@ -25,17 +23,15 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// # Errors
-    /// The exit code, after the error was printed.
-    pub(crate) fn read(args: &SettingArgs) -> Result<Self, ExitCode> {
+    pub(crate) fn read(args: &SettingArgs) -> Result<Self> {
         Self::read_for(args, None)
     }
 
     /// The brokers in the application's Compose file count as one more file of `--config`.
-    pub(crate) fn read_for(args: &SettingArgs, application: Option<&Application>) -> Result<Self, ExitCode> {
+    pub(crate) fn read_for(args: &SettingArgs, application: Option<&Application>) -> Result<Self> {
         let (mut overrides, mut flags) = (Overrides::default(), Vec::new());
         for assignment in &args.set {
-            overrides.set(assignment).map_err(|why| refuse("--set", &[why], USAGE))?;
+            overrides.set(assignment).map_err(|why| refuse("--set", &[why], Error::Usage))?;
             flags.extend(["--set".to_owned(), assignment.clone()]);
         }
         for name in add_files(&mut overrides, args, application)? {
@@ -65,16 +61,13 @@ impl Settings {
     }
 
     /// The settings of `--config` that each draw of the swarm keeps.
-    ///
-    /// # Errors
-    /// The exit code, after the error was printed.
-    pub(crate) fn kept_by_swarm(&self) -> Result<Option<&Config>, ExitCode> {
+    pub(crate) fn kept_by_swarm(&self) -> Result<Option<&Config>> {
         let Some(kept) = self.overrides.kept_by_swarm() else { return Ok(None) };
         if scenarios_campaign::sources::swarm::can_keep(&self.software, kept) {
             return Ok(Some(kept));
         }
         let why = "no generated scenario (at most 5 brokers) can run with these settings; try them with `trial run leader-crash`";
-        Err(refuse("--config", &[why.to_owned()], INVALID_FILE))
+        Err(refuse("--config", &[why.to_owned()], Error::InvalidFile))
     }
 
     pub(crate) fn describe(&self, scenario: &mut Scenario) {
@@ -82,10 +75,7 @@ impl Settings {
     }
 
     /// Changes the scenario, and checks that it can run to its end, or up to `until`.
-    ///
-    /// # Errors
-    /// The exit code, after the error was printed.
-    pub(crate) fn apply(&self, named: &str, scenario: &mut Scenario, until: Option<Duration>) -> Result<(), ExitCode> {
+    pub(crate) fn apply(&self, named: &str, scenario: &mut Scenario, until: Option<Duration>) -> Result<()> {
         scenario.cluster.software = self.software.clone();
         scenario.run.fail_fast &= !self.run_to_end;
         scenario.add_crashes_at_change(&self.crashes_at_change);
@@ -99,7 +89,7 @@ impl Settings {
             return Err(refuse(
                 named,
                 &["its `delays` need the Java agent; remove them, or --no-agent".to_owned()],
-                INVALID_FILE,
+                Error::InvalidFile,
             ));
         }
 
@@ -107,7 +97,7 @@ impl Settings {
         let earlier =
             if super::selection::is_file(named) { Vec::new() } else { scenarios_file::config_warnings(scenario) };
         let mut warnings = self.overrides.apply(scenario);
-        warnings.extend(self.overrides.apply_to_clients(scenario).map_err(|why| refuse(named, &[why], USAGE))?);
+        warnings.extend(self.overrides.apply_to_clients(scenario).map_err(|why| refuse(named, &[why], Error::Usage))?);
         let assumed =
             warnings.iter().map(|line| reports::AssumptionKind::Setting.decisive(format!("With --set, {line}.")));
         scenario.cluster.given.assumptions.extend(assumed);
@@ -123,23 +113,19 @@ impl Settings {
         let mut shortened = scenario.clone();
         shortened.run.duration.0 = scenario.run.duration.0.min(until.unwrap_or(Duration::MAX));
         let errors = objections(scenario, &shortened, self.max_memory);
-        if errors.is_empty() { Ok(()) } else { Err(refuse(named, &errors, INVALID_FILE)) }
+        if errors.is_empty() { Ok(()) } else { Err(refuse(named, &errors, Error::InvalidFile)) }
     }
 }
 
 /// Reads the files of `--config`, and returns their names.
-fn add_files(
-    overrides: &mut Overrides,
-    args: &SettingArgs,
-    application: Option<&Application>,
-) -> Result<Vec<String>, ExitCode> {
+fn add_files(overrides: &mut Overrides, args: &SettingArgs, application: Option<&Application>) -> Result<Vec<String>> {
     let of_compose =
         application.and_then(|application| application.options.system.clone().zip(application.compose.cluster.clone()));
     let mut files = Vec::from_iter(of_compose.map(|(name, text)| (name, text.into_bytes())));
     let implied = files.len();
-    for path in args.configs() {
+    for path in &args.config {
         let name = path.display().to_string();
-        let bytes = read_file(path).map_err(|error| refuse(&name, &[error.to_string()], INVALID_FILE))?;
+        let bytes = read_file(path).map_err(|error| refuse(&name, &[error.to_string()], Error::InvalidFile))?;
         files.push((name, bytes));
     }
 
@@ -149,33 +135,22 @@ fn add_files(
         _ => "--config",
     };
     let borrowed: Vec<_> = files.iter().map(|(name, bytes)| (name.as_str(), bytes.as_slice())).collect();
-    print("note", source, &overrides.add_files(&borrowed).map_err(|why| refuse(source, &[why], INVALID_FILE))?);
+    print("note", source, &overrides.add_files(&borrowed).map_err(|why| refuse(source, &[why], Error::InvalidFile))?);
     Ok(files.into_iter().skip(implied).map(|(name, _)| name).collect())
 }
 
-/// Why a scenario cannot run. `shortened` is the part of it that will.
-pub(crate) fn objections(scenario: &Scenario, shortened: &Scenario, max_memory: Bytes) -> Vec<String> {
-    let mut errors = unmet_needs(shortened, max_memory);
-    errors.extend(scenarios_runner::cluster::refused_by_nodes(scenario).map(|error| error.to_string()));
-    errors.extend(refused_workloads(scenario));
-    errors.extend(scenarios_spec::refusals(&scenario.cluster.software, scenario));
-    errors
-}
-
-/// # Errors
-/// The exit code, after the error was printed.
-pub(crate) fn software(args: &BrokerArgs) -> Result<Software, ExitCode> {
+pub(crate) fn software(args: &BrokerArgs) -> Result<Software> {
     software_on(&Machine::default(), args)
 }
 
-pub(crate) fn software_on(machine: &Machine, args: &BrokerArgs) -> Result<Software, ExitCode> {
+pub(crate) fn software_on(machine: &Machine, args: &BrokerArgs) -> Result<Software> {
     let Some(given) = &args.kafka else { return Ok(Software { is_derived: args.derive_facts, apache: None }) };
     software_of(given, &args.tuning.clone().into(), args.cold_jvm, machine)
         .map_err(|error| unavailable("--kafka", error))
 }
 
-pub(crate) fn unavailable(flag: &str, error: Unavailable) -> ExitCode {
-    refuse(flag, &[error.why], if error.may_pass { crate::commands::TRY_AGAIN } else { USAGE })
+pub(crate) fn unavailable(flag: &str, error: Unavailable) -> Error {
+    refuse(flag, &[error.why], if error.may_pass { Error::Machine } else { Error::Usage })
 }
 
 pub(crate) fn software_of(
@@ -197,19 +172,20 @@ pub(crate) fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
     let metadata = std::fs::metadata(path)?;
     // A pipe is not enough, because the run in another process reads the file again.
     if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES as u64 {
-        return Err(Error::other(format!("expected a regular file of at most {MAX_FILE_BYTES} bytes")));
+        return Err(std::io::Error::other(format!("expected a regular file of at most {MAX_FILE_BYTES} bytes")));
     }
     std::fs::read(path)
 }
 
-pub(crate) fn refuse(source: &str, errors: &[String], code: u8) -> ExitCode {
-    print("trial", source, errors);
-    ExitCode::from(code)
+/// One error of this `kind` for each reason.
+fn refuse(source: &str, reasons: &[String], kind: fn(String) -> Error) -> Error {
+    Error::Several(reasons.iter().map(|why| kind(one_line(source, why))).collect())
 }
 
 fn print(level: &str, source: &str, lines: &[String]) {
-    for line in lines {
-        let line = format!("{level}: {source}: {line}").replace(char::is_control, " ");
-        eprintln!("{line}");
-    }
+    lines.iter().for_each(|line| eprintln!("{level}: {}", one_line(source, line)));
+}
+
+fn one_line(source: &str, text: &str) -> String {
+    format!("{source}: {text}").replace(char::is_control, " ")
 }

@@ -3,53 +3,48 @@
 use super::input_records::{copy_flags, goal};
 use super::real_time_application::{check_topics, replace_workloads};
 use super::selection::load_scenario_for;
-use crate::arguments::{ApplicationArgs, Common, GuestArgs, HostArgs, ProgramArgs};
-use crate::commands::refuse;
-use crate::commands::{INVALID_FILE, TRY_AGAIN, color};
+use crate::arguments::{Common, ProgramArgs, SimulationArgs};
 use broker_security::{TestListener, TestUser};
 use scenarios_application::Date;
 use scenarios_application::simulated::{Application, CommandOptions, Compose, ContainerFlags, Member, Role};
 use scenarios_file::{Action, ClientKind, Loaded, Scenario};
 use scenarios_host::machine::Machine;
 use scenarios_host::machine::bundle::Bundle;
+use scenarios_program::{Error, Result};
 use std::ffi::OsString;
 use std::path::Path;
-use std::process::ExitCode;
 use std::sync::Arc;
 
 /// The programs on the command line: the flags, and the words after `--`.
 pub(crate) type Typed<'a> = (&'a ProgramArgs, &'a [OsString]);
 
 /// Returns `None` without a command.
-///
-/// # Errors
-/// The exit code, after the error was printed.
-pub(crate) fn optional(args: &GuestArgs) -> Result<Option<Application>, ExitCode> {
+pub(crate) fn optional(args: &SimulationArgs) -> Result<Option<Application>> {
     match args.given().or(args.programs.check.line.as_ref().map(|_| "--check")) {
-        _ if !args.command.is_empty() || args.programs.file().is_some() => {
-            application(&args.shared(), &args.hosts, (&args.programs, &args.command)).map(Some)
-        }
-        Some(flag) => Err(refuse(&format!("{flag} needs a command; add `-- COMMAND` at the end"))),
+        _ if !args.command.is_empty() || args.programs.file().is_some() => read(args).map(Some),
+        Some(flag) => Err(Error::Usage(format!("{flag} needs a command; add `-- COMMAND` at the end"))),
         None => Ok(None),
     }
 }
 
-pub(crate) fn application(args: &ApplicationArgs, hosts: &HostArgs, typed: Typed<'_>) -> Result<Application, ExitCode> {
-    if let Some(flag) = hosts.instances.and(typed.0.file_flag()) {
-        let key = if typed.0.compose.is_some() { "scale" } else { "instances" };
-        return Err(refuse(&format!("--instances does not apply to {flag}; give a service the key `{key}`")));
+pub(crate) fn read(
+    SimulationArgs { application: args, hosts, programs, command }: &SimulationArgs,
+) -> Result<Application> {
+    if let Some(flag) = hosts.instances.and(programs.file_flag()) {
+        let key = if programs.compose.is_some() { "scale" } else { "instances" };
+        return Err(Error::Usage(format!("--instances does not apply to {flag}; give a service the key `{key}`")));
     }
-    let goal = goal(args, false, typed.0.file().is_some())?;
+    let goal = goal(args, false, programs.file().is_some())?;
     let mut copy_flags = copy_flags(args);
-    copy_flags.extend(typed.0.no_file_flags.then(|| ProgramArgs::COMPLETE.to_owned()));
+    copy_flags.extend(programs.no_file_flags.then(|| ProgramArgs::COMPLETE.to_owned()));
     let options = CommandOptions {
         date: hosts.date.unwrap_or(Date::default_for(goal.feed.as_ref())),
         instances: hosts.instances.unwrap_or(1),
         topics: args.topic.clone(),
         goal,
-        restarts: args.restarts,
+        restarts: args.restarts.unwrap_or(0),
         time_limit: args.time_limit.unwrap_or(CommandOptions::TIME_LIMIT),
-        max_bytes: args.max_size.0,
+        max_bytes: args.max_bytes(),
         tls: hosts.tls,
         users: hosts.users.iter().map(|user| user.name.clone()).collect(),
         copy_flags,
@@ -57,7 +52,7 @@ pub(crate) fn application(args: &ApplicationArgs, hosts: &HostArgs, typed: Typed
         check: None,
         containers: ContainerFlags::default(),
     };
-    set_up(with_options(options, &hosts.users, typed, None)?, &Machine::default())
+    set_up(with_options(options, &hosts.users, (programs, command), None)?, &Machine::default())
 }
 
 /// The scenario has the settings of the Compose file by now, so the line that repeats a run must not apply them again.
@@ -73,11 +68,11 @@ pub(crate) fn with_options(
     users: &[TestUser],
     (programs, command): Typed<'_>,
     bundle: Option<&Bundle>,
-) -> Result<Application, ExitCode> {
-    sim_guest::probe().map_err(|why| refuse(&format!("{why}\n       {}", in_real_time())))?;
-    TestListener::new(false, users, Path::new("")).map_err(|why| refuse(&format!("--user: {why}")))?;
+) -> Result<Application> {
+    sim_guest::probe().map_err(|why| Error::Usage(format!("{why}\n{}", in_real_time())))?;
+    TestListener::new(false, users, Path::new("")).map_err(|why| Error::Usage(format!("--user: {why}")))?;
     let command: Option<Vec<String>> = command.iter().map(|word| Some(word.to_str()?.to_owned())).collect();
-    let command = command.ok_or_else(|| refuse("the command is not valid UTF-8; put it into a script"))?;
+    let command = command.ok_or_else(|| Error::usage("the command is not valid UTF-8; put it into a script"))?;
 
     let (mut members, compose) = match programs.file() {
         None => (Member::of_command(&command, options.instances), Compose::default()),
@@ -93,10 +88,8 @@ pub(crate) fn with_options(
     let ProgramArgs { images, services, .. } = programs.clone();
     options.containers = ContainerFlags { is_compose: programs.compose.is_some(), images, services };
 
-    let folder = std::env::current_dir().map_err(|error| {
-        eprintln!("trial: cannot find the working folder: {error}");
-        ExitCode::from(TRY_AGAIN)
-    })?;
+    let folder =
+        std::env::current_dir().map_err(|error| Error::Machine(format!("cannot find the working folder: {error}")))?;
     Ok(Application {
         command,
         members,
@@ -121,41 +114,35 @@ pub(crate) fn environment() -> Vec<(OsString, OsString)> {
 }
 
 /// Runs the setups of its services.
-pub(crate) fn set_up(mut application: Application, machine: &Machine) -> Result<Application, ExitCode> {
+pub(crate) fn set_up(mut application: Application, machine: &Machine) -> Result<Application> {
     application.register_secrets();
-    application.set_up(machine).map_err(|error| {
-        eprintln!("trial: cannot keep the result of the setup: {error}");
-        ExitCode::from(TRY_AGAIN)
-    })?;
+    application
+        .set_up(machine)
+        .map_err(|error| Error::Machine(format!("cannot keep the result of the setup: {error}")))?;
     Ok(application)
 }
 
-/// What to do on a machine without guests.
+/// What to do on a machine that cannot simulate programs.
 pub(crate) fn in_real_time() -> String {
     let program = scenarios_program::shell::program();
-    format!("`{program} serve` and `{program} hunt` without --simulated run your application in real time")
+    format!("`{program} serve` and `{program} hunt` can run your application in real time")
 }
 
 /// Loads a scenario, and puts the application in the place of its workloads.
-pub(crate) fn scenario(named: &str, application: &Application, common: &Common) -> Result<Loaded, ExitCode> {
+pub(crate) fn scenario(named: &str, application: &Application, common: &Common) -> Result<Loaded> {
     let mut loaded = load(named, application, common)?;
     adapt(&mut loaded.scenario, named, application, common)?;
     Ok(loaded)
 }
 
-pub(crate) fn load(named: &str, application: &Application, common: &Common) -> Result<Loaded, ExitCode> {
+pub(crate) fn load(named: &str, application: &Application, common: &Common) -> Result<Loaded> {
     if named == scenarios_campaign::sources::swarm::NAME && !Path::new(named).is_file() {
-        return Err(refuse("the swarm takes no command; `hunt --simulated` injects faults into an application"));
+        return Err(Error::usage("the swarm takes no command; `hunt` injects faults into an application"));
     }
-    load_scenario_for(ClientKind::Guests(application.options.instances), named, color(common))
+    load_scenario_for(ClientKind::Guests(application.options.instances), named, common.is_colored())
 }
 
-pub(crate) fn adapt(
-    scenario: &mut Scenario,
-    named: &str,
-    application: &Application,
-    common: &Common,
-) -> Result<(), ExitCode> {
+pub(crate) fn adapt(scenario: &mut Scenario, named: &str, application: &Application, common: &Common) -> Result<()> {
     replace_workloads(scenario, (!common.quiet).then_some(named), false);
     application.add_defaults(scenario);
     check_services(scenario, named, application)?;
@@ -163,7 +150,7 @@ pub(crate) fn adapt(
 }
 
 /// Refuses a scenario that names a service or an instance which the application lacks.
-pub(crate) fn check_services(scenario: &Scenario, named: &str, application: &Application) -> Result<(), ExitCode> {
+pub(crate) fn check_services(scenario: &Scenario, named: &str, application: &Application) -> Result<()> {
     let count = |name: &str| application.members.iter().filter(|member| member.is_called(name)).count() as u32;
     let mut known: Vec<&str> = application.members.iter().filter_map(|member| member.service.as_deref()).collect();
     known.dedup();
@@ -189,13 +176,12 @@ pub(crate) fn check_services(scenario: &Scenario, named: &str, application: &App
                 }
                 _ => continue,
             };
-        eprintln!("trial: {named}: step {number}: {}", broker_types::OneLine(&why));
-        return Err(ExitCode::from(INVALID_FILE));
+        return Err(Error::InvalidFile(format!("{named}: step {number}: {}", broker_types::OneLine(&why))));
     }
     Ok(())
 }
 
 /// Creates the folder for results before the first run. A guest that lists its parent then finds the same names in a later run.
-pub(crate) fn create_out(dir: &Path) -> Result<(), ExitCode> {
-    std::fs::create_dir_all(dir).map_err(|error| refuse(&format!("{}: {error}", dir.display())))
+pub(crate) fn create_out(dir: &Path) -> Result<()> {
+    std::fs::create_dir_all(dir).map_err(|error| Error::Usage(format!("{}: {error}", dir.display())))
 }

@@ -4,19 +4,16 @@ use super::run_folder::{RESULTS, Recorded, TEXT, TIMELINE, invalid, open, read_r
 use crate::arguments::{Common, Format, TimelineLimit};
 use reports::RunReport;
 use reports::stored::ReadError;
+use scenarios_program::Result;
 use std::io::Write;
 use std::path::Path;
-use std::process::ExitCode;
 
 pub(crate) fn has_timeline(folder: &Path) -> bool {
     folder.join(TIMELINE).exists()
 }
 
 /// Reads a run. If its folder has no timeline, the run is simulated again, which needs the same build.
-///
-/// # Errors
-/// The exit code, after the error was printed.
-pub(crate) fn load(folder: &Path, limit: TimelineLimit) -> Result<RunReport, ExitCode> {
+pub(crate) fn load(folder: &Path, limit: TimelineLimit) -> Result<RunReport> {
     if !has_timeline(folder) {
         return Recorded::load(folder)?.run_unchanged(folder, None);
     }
@@ -30,10 +27,7 @@ pub(crate) fn load(folder: &Path, limit: TimelineLimit) -> Result<RunReport, Exi
 }
 
 /// Prints the report in a folder that has no timeline, as it was written.
-///
-/// # Errors
-/// The exit code, after the error was printed.
-pub(crate) fn print_as_written(folder: &Path, common: &Common) -> Result<(), ExitCode> {
+pub(crate) fn print_as_written(folder: &Path, common: &Common) -> Result<()> {
     let name = if common.format == Format::Json || !folder.join(TEXT).exists() { RESULTS } else { TEXT };
     if name == RESULTS {
         outln!("{:#}", read_results(folder)?);
@@ -43,7 +37,7 @@ pub(crate) fn print_as_written(folder: &Path, common: &Common) -> Result<(), Exi
         }
     }
     if !common.quiet {
-        eprintln!("trial: {} has no {TIMELINE}, so this is its {name} as it was written", folder.display());
+        eprintln!("note: {} has no {TIMELINE}, so this is its {name} as it was written", folder.display());
     }
     Ok(())
 }

@@ -72,7 +72,7 @@ fn stored_runs_count_only_until_the_check_the_input_or_a_variable_changes() {
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn shards_of_two_versions_of_an_application_are_not_merged() {
-    for command in ["explore one.toml --runs 2", "hunt one.toml --simulated --runs 2"] {
+    for command in ["explore one.toml --runs 2", "hunt one.toml --runs 2"] {
         let user = user("", COPIES_ALL);
         let shard = |index| {
             user.json(&format!("{command} --shard {index}/2 --out o {TOPICS} {COPIES} --records 20 -- sh app.sh"))
@@ -87,11 +87,25 @@ fn shards_of_two_versions_of_an_application_are_not_merged() {
 }
 
 #[test]
-fn a_merge_does_not_pass_a_campaign_that_a_later_command_has_refused() {
+fn the_shard_of_another_campaign_is_set_aside_where_no_merge_reads_it() {
     let user = User::new();
     let line = "explore tiny.toml --runs 1 --out o";
     user.sees(line, 0, &[]);
-    user.sees("explore acks-one.toml --runs 1 --out o", 2, &["cannot be continued"]);
+    let failing = "explore acks-one.toml --runs 1 --no-shrink --out o";
+    user.sees(failing, 10, &["was of another campaign, because the hash of scenarios and settings differs"]);
+    user.sees("merge o", 10, &["1 run: 1 violation"]);
+
+    user.sees(line, 0, &["continues after 1 run"]);
+    user.sees("merge o", 0, &["1 run: 1 pass"]);
+    user.sees(failing, 10, &["continues after 1 run"]);
+}
+
+#[test]
+fn a_merge_leaves_out_a_shard_that_an_earlier_release_has_marked_as_refused() {
+    let user = User::new();
+    let line = "explore tiny.toml --runs 1 --out o";
+    user.sees(line, 0, &[]);
+    user.write("o/shard-0-of-1.refused", "--runs differs (1 and 2)\n");
     user.sees("merge o", 11, &["a later command asked for another campaign", "there is no verdict"]);
     user.sees(line, 0, &["continues after 1 run"]);
     user.sees("merge o", 0, &[]);
@@ -126,11 +140,11 @@ fn the_recipe_for_slurm_judges_only_the_campaign_of_its_call() {
     };
     call(0);
     call(0);
-    // The job refuses the stored shard of the first file, and never reaches the shard with the second file.
-    for scenario in [user.read("acks-one.toml"), "name =".to_owned()] {
-        user.write("tiny.toml", &scenario);
-        assert!(call(11)[1].contains("there is no verdict"));
-    }
+    user.write("tiny.toml", &user.read("acks-one.toml"));
+    assert!(call(10)[0].contains("1 violation"));
+    // With an invalid file, the job never reaches its shard.
+    user.write("tiny.toml", "name =");
+    assert!(call(11)[1].contains("there is no verdict"));
 }
 
 #[test]
@@ -141,7 +155,7 @@ fn every_format_says_that_nothing_has_judged_the_result_and_none_counts_lost_rec
         let trial = user.command(&format!("--format {format} {command} {TOPICS} --feed in --records 20 -- sh app.sh"));
         crate::user::printed(trial, 0)[0].clone()
     };
-    for command in ["run one.toml --seed 1", "explore one.toml --runs 1", "hunt one.toml --simulated --runs 1"] {
+    for command in ["run one.toml --seed 1", "explore one.toml --runs 1", "hunt one.toml --runs 1"] {
         for format in ["text", "junit", "github"] {
             let text = printed(format, command);
             assert!(text.contains(NOT_JUDGED) && !text.contains("records lost"), "{command}: {text}");
@@ -192,7 +206,7 @@ fn a_gate_checks_the_rest_of_a_run_that_fail_fast_would_end() {
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_hunt_names_the_faults_that_its_cluster_rules_out() {
     let user = user("", COPIES_ALL);
-    let hunt = format!("hunt one.toml --simulated --runs 1 {TOPICS} {COPIES} --records 20 -- sh app.sh");
+    let hunt = format!("hunt one.toml --runs 1 {TOPICS} {COPIES} --records 20 -- sh app.sh");
     let leaders = "Changes of the leader were not searched, because in and out have only one replica.";
     user.sees(&hunt, 0, &[leaders, "Power losses of brokers were not searched", "--set replication.factor=3"]);
     assert_eq!(statuses(&user.json(&hunt), "power-loss"), ["not-checked"]);
@@ -200,7 +214,7 @@ fn a_hunt_names_the_faults_that_its_cluster_rules_out() {
     // The advice works on a cluster whose file leaves the number of replicas to Kafka's default.
     user.write("server.properties", "node.id=1\nmin.insync.replicas=1");
     let searches = |flags: &str| {
-        let hunt = format!("hunt --simulated --runs 1 --topic in --config server.properties {flags} -- sh -c");
+        let hunt = format!("hunt --runs 1 --topic in --config server.properties {flags} -- sh -c");
         let mut trial = user.command(&hunt);
         let printed = trial.arg("timeout 20 ./copy; true").output().unwrap().stdout;
         String::from_utf8(printed).unwrap().matches("were not searched").count()

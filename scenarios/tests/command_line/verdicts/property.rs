@@ -107,7 +107,7 @@ impl Case {
             case.shards = pick(random, &[1, 2]);
             case.loses_job = case.shards > 1 && pick(random, &[false, false, true]);
         }
-        if command == Command::Explore {
+        if command != Command::Run {
             if subject == Subject::Application {
                 case.crash = pick(random, &[Crash::Never, Crash::Never, Crash::Midway, Crash::AtTheEnd]);
             }
@@ -119,9 +119,7 @@ impl Case {
 
     /// Whether nothing keeps the runs from showing what the subject does.
     fn is_complete(&self) -> bool {
-        // A shard refuses the results of another scenario, and starts again for another application.
-        let is_refused = self.earlier == Earlier::OtherVersion && self.subject != Subject::Application;
-        self.judges_result && self.crash == Crash::Never && self.time != Some(NO_TIME) && !self.loses_job && !is_refused
+        self.judges_result && self.crash == Crash::Never && self.time != Some(NO_TIME) && !self.loses_job
     }
 
     fn write_subject(&self, user: &User, is_faulty: bool) {
@@ -171,7 +169,7 @@ impl Case {
         let mut words = vec![match self.command {
             Command::Run => format!("run subject.toml --seed {}", self.seed),
             Command::Explore => format!("explore subject.toml --runs 2 --no-shrink --campaign {}", self.seed),
-            Command::Hunt => format!("hunt subject.toml --simulated --runs 2 --tries 1 --campaign {}", self.seed),
+            Command::Hunt => format!("hunt subject.toml --runs 2 --tries 1 --campaign {}", self.seed),
         }];
         if self.command != Command::Run {
             words.push("--jobs 1 --out results".to_owned());
@@ -222,7 +220,7 @@ impl Case {
         if self.is_complete() {
             assert_eq!(code, if self.is_faulty { 10 } else { 0 }, "{context}");
         }
-        assert!([0, 2, 10, 11].contains(&code) && (self.is_faulty || code != 10), "{context}");
+        assert!([0, 10, 11].contains(&code) && (self.is_faulty || code != 10), "{context}");
         if self.is_faulty && code == 0 {
             // Only a result that the user has not asked to judge can be faulty in a pass.
             let names_gap = printed.to_lowercase().contains(NOT_JUDGED.to_lowercase().trim_end_matches('.'));

@@ -12,7 +12,7 @@ fn read(rest: &str) -> Result<Scenario, String> {
          [[workload]]\nproduce = {{ topic = 'orders', rate = '10/s' }}\n{rest}"
     );
     let scenario = file::parse("t", &text).map_err(|errors| errors.to_string())?;
-    file::check_supported("t", &text, &scenario).map_err(|errors| errors.to_string())?;
+    scenarios_file::check_supported("t", &text, &scenario).map_err(|errors| errors.to_string())?;
     Ok(scenario)
 }
 

@@ -12,12 +12,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::collections::VecDeque;
-use std::io::{self, BufRead, BufReader, Write};
+use std::io;
+use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Stdio};
 use std::sync::atomic::Ordering;
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
 
 /// How often a worker looks for progress.
@@ -26,7 +27,7 @@ const TICK: Duration = Duration::from_millis(250);
 const LAST_LINES: usize = 3;
 
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Job {
+pub(crate) struct Job {
     pub k: u64,
     pub spec: RunSpec,
     /// Whether the run keeps what a story needs.
@@ -40,7 +41,7 @@ pub struct Job {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Shrinking {
+pub(crate) struct Shrinking {
     /// The folder for the result.
     pub dir: std::ffi::OsString,
     pub jobs: usize,
@@ -138,7 +139,7 @@ impl Workers {
 ///
 /// # Errors
 /// Why it ended early. The file has the smallest scenario up to then.
-pub fn shrink(job: &Job, give_up: &dyn Fn() -> bool) -> Result<String, String> {
+pub(in crate::engine) fn shrink_in_worker(job: &Job, give_up: &dyn Fn() -> bool) -> Result<String, String> {
     let mut process = Process::start().map_err(|error| error.to_string())?;
     process.send(job).map_err(|error| error.to_string())?;
     process.receive(Duration::MAX, give_up).map_err(|loss| match loss {
@@ -228,7 +229,7 @@ impl Drop for Process {
 ///
 /// # Errors
 /// A job is invalid, or the parent is gone.
-pub fn serve() -> io::Result<()> {
+pub fn serve_as_worker() -> io::Result<()> {
     // Terminals and schedulers signal all processes of a job. The parent decides how long runs may continue.
     for signal in [SIGINT, SIGTERM] {
         signal_hook::flag::register(signal, Arc::default())?;

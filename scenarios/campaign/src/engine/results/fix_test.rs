@@ -24,7 +24,7 @@ fn enough_seeds(failed: u64, runs: u64) -> u64 {
 pub struct FixTest {
     /// Quoted for a shell, like the arguments.
     pub(crate) scenario: String,
-    arguments: String,
+    pub(crate) arguments: String,
 }
 
 impl FixTest {
@@ -41,17 +41,6 @@ impl FixTest {
             return None;
         }
         Some(FixTest { scenario: quote_path(&spec.named), arguments: spec.arguments_after_seed() })
-    }
-
-    /// The shards of releases up to 0.3.0 have only the command of the run.
-    pub(crate) fn of_older_shard(command: &str, seed: &str) -> Option<Self> {
-        let (start, arguments) = command.split_once(&format!(" --seed {seed}"))?;
-        let (_, scenario) = start.split_once(" run ").filter(|_| !start.starts_with(scenarios_spec::MUSEUM))?;
-        let has = |flag| arguments.split(' ').take_while(|word| *word != "--").any(|word| word == flag);
-
-        let has_guests = arguments.contains(" -- ") || has("--system") || has("--compose") || has("--kafka");
-        let is_of_one_seed = scenario == crate::sources::swarm::NAME || has("--crash-point") || has("--from-wire");
-        (has_guests && !is_of_one_seed).then(|| FixTest { scenario: scenario.into(), arguments: arguments.into() })
     }
 
     /// Its command, with enough seeds for a failure that `failed` of `runs` have had.

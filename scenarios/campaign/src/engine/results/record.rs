@@ -5,9 +5,9 @@ use crate::engine::determinism::{Compared, OtherRun};
 use crate::engine::{Done, Ending};
 use broker_types::lean::LeanMap;
 use checker::{Requirement, RequirementKind, Requirements, Verdict};
-use reports::RunReport;
 use reports::account::{Kind, Totals};
 use reports::kinds::{Decision, examples_of, kinds_of};
+use reports::{Fingerprint, RunReport, Seed};
 use scenarios_host::machine::Dependencies;
 use scenarios_runner::phases::NOT_REPEATABLE;
 use scenarios_spec::RunSpec;
@@ -19,8 +19,7 @@ pub struct Record {
     /// Its number in the campaign.
     pub k: u64,
     pub scenario: String,
-    /// 16 hex digits, because many readers of JSON round large numbers.
-    pub seed: String,
+    pub seed: Seed,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_point: Option<u32>,
     /// The number of faults, in a hunt.
@@ -35,8 +34,8 @@ pub struct Record {
     pub reproduce: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) fix_test: Option<FixTest>,
-    /// In hex; `None` if the run did not reach its end.
-    pub fingerprint: Option<String>,
+    /// `None` if the run did not reach its end.
+    pub fingerprint: Option<Fingerprint>,
     pub events: u64,
     pub(crate) took_us: u64,
     pub compared: Option<Compared>,
@@ -48,7 +47,7 @@ pub struct Record {
     pub marks: BTreeMap<String, u64>,
     #[serde(default)]
     pub(crate) signals: reports::reach::Signals,
-    /// Only a variant has one.
+    /// Only a run whose scenario no name and seed generate again has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) file: Option<VariantFile>,
     /// The number of cases of each check that had something to check.
@@ -82,10 +81,10 @@ pub struct Record {
     pub(crate) sides: Vec<u32>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_cut_short: bool,
-    /// See [`kinds_of`]. Any other unexpected verdict is one kind. A run that is not reliable has none, so no gate excuses it.
+    /// See [`kinds_of`]. Any other unexpected verdict is one kind. A run that is not reliable has none, so nothing excuses it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) kinds: BTreeMap<String, bool>,
-    /// What a gate has decided about them.
+    /// What `--accept` and `--baseline` have decided about them.
     #[serde(default, skip_serializing_if = "LeanMap::is_empty")]
     pub(crate) decisions: LeanMap<String, Decision>,
     /// See [`examples_of`].
@@ -100,7 +99,7 @@ pub struct Record {
     /// Why a run with violations would be inconclusive without them. Only the shards of releases up to 0.4.0 have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) gap: Option<String>,
-    /// Failed runs with the same value share the runs of their gate. Empty if it has done none, and in older shards.
+    /// Failed runs with the same value share their comparison with the baseline. Empty without one, and in older shards.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) series: String,
     /// Each run of its scenario has the faults of that series.
@@ -108,7 +107,7 @@ pub struct Record {
     pub(crate) has_fixed_faults: bool,
 }
 
-/// The scenario of a run that no seed draws again, because it came from a corpus.
+/// The scenario of a run that no seed generates again, because it came from a corpus or from a hunt.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct VariantFile {
     pub text: String,
@@ -140,7 +139,7 @@ impl From<&Done> for Record {
         let mut record = Record {
             k: done.k,
             scenario: done.scenario.clone(),
-            seed: format!("{:016x}", done.seed),
+            seed: Seed(done.seed),
             verdict: done.verdict(),
             problem: (!done.is_good()).then(|| Problem { check: done.check(), why: why(), ..Problem::default() }),
             reproduce: done.reproduce(),
@@ -157,7 +156,7 @@ impl From<&Done> for Record {
 
 impl Record {
     fn add_report(&mut self, report: &RunReport) {
-        (self.fingerprint, self.events) = (Some(format!("{:032x}", report.fingerprint)), report.events);
+        (self.fingerprint, self.events) = (Some(Fingerprint(report.fingerprint)), report.events);
         self.has_forced_switch = report.timeline.guests.as_ref().is_some_and(|guests| guests.has_forced_switch)
             || report.timeline.kafka.as_ref().is_some_and(|kafka| kafka.has_forced_switch);
         self.note_forced_switch();
@@ -212,7 +211,8 @@ impl Record {
 
     /// The record of a run that has no result yet.
     pub(crate) fn of(k: u64, spec: &RunSpec) -> Self {
-        let (scenario, seed) = (spec.scenario.name.clone(), format!("{:016x}", spec.seed));
+        let scenario = spec.scenario.name.clone();
+        let seed = Seed(spec.seed);
         Record { k, scenario, seed, crash_point: spec.crash_point, reproduce: spec.command(), ..Record::default() }
     }
 
@@ -229,15 +229,11 @@ impl Record {
         }
     }
 
-    /// Gives it a verdict that does not come from the judge.
+    /// Gives it a verdict that does not come from the checker.
     pub(crate) fn fail(&mut self, verdict: &str, why: String) {
         verdict.clone_into(&mut self.verdict);
         (self.kinds, self.decisions) = Default::default();
         self.problem = Some(Problem { check: verdict.to_owned(), why, ..Problem::default() });
-    }
-
-    pub(crate) fn fingerprint(&self) -> Option<u128> {
-        u128::from_str_radix(self.fingerprint.as_ref()?, 16).ok()
     }
 
     /// This run, for [`Record::compare`].
@@ -250,7 +246,7 @@ impl Record {
 
     /// Adds the comparison with the same run in another process.
     pub fn compare(&mut self, other: OtherRun) {
-        self.compared = self.fingerprint().map(|fingerprint| other.compare(fingerprint, self.events));
+        self.compared = self.fingerprint.map(|fingerprint| other.compare(fingerprint, self.events));
         if let Some(Compared::Different { how }) = &self.compared {
             self.fail(&Verdict::NonDeterministic.to_string(), how.clone());
             self.note_forced_switch();
@@ -263,7 +259,7 @@ impl Record {
         }
     }
 
-    /// Whether a gate has found each of its failures to be old or accepted.
+    /// Whether each of its failures is accepted, or occurs on the baseline too.
     pub fn is_tolerated(&self) -> bool {
         self.is_decided() && self.decisions.values().all(|decision| decision.standing.is_tolerated())
     }
@@ -279,6 +275,11 @@ impl Record {
     /// An inconclusive run of the swarm is not a failure by itself: some random scenarios let no client do anything.
     pub fn is_failure(&self) -> bool {
         self.problem.is_some() && !(self.drawn && self.is(Verdict::Inconclusive))
+    }
+
+    /// Whether the run has failed, and is not known to fail in this way.
+    pub(crate) fn is_open_failure(&self) -> bool {
+        self.is_failure() && !self.is_tolerated()
     }
 
     /// See [`Done::signature`].

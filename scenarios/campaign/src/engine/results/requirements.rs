@@ -42,7 +42,7 @@ fn keep_least(kept: &mut Option<String>, reason: &str) {
 fn counts_for_campaign(record: &Record, unchecked: &Requirement) -> bool {
     match unchecked.kind {
         Application | Limit if unchecked.name != checker::COMPLETE_RUN => true,
-        // Without a gate, the run counts as a failure or as an inconclusive run of the swarm.
+        // Without a known failure, the run counts as a failure or as an inconclusive run of the swarm.
         _ if record.decisions.is_empty() => false,
         // The swarm promises no fault and no mark, but a tolerated failure must not hide the final checks.
         _ if record.drawn => unchecked.name == checker::FINAL_CHECKS,
@@ -102,8 +102,8 @@ impl Summary {
         let mut all = Requirements::default();
         if self.panics > 0 {
             all.add(Runs.violated("runs", &format!("{} crashed or hung", counted(self.panics, "run"))));
-        } else if self.runs > 0 {
-            all.add(Runs.held("runs", self.runs));
+        } else if self.totals.runs > 0 {
+            all.add(Runs.held("runs", self.totals.runs));
         }
         all.extend(self.of_determinism());
         all.extend(self.of_swarm());
@@ -113,7 +113,7 @@ impl Summary {
 
         // A violation counts below, under the name of its check.
         let others = self.open_failures().filter(|failure| self.tally.worst_violation(&failure.signature).is_none());
-        all.extend(others.map(|failure| Scenario.missing(&failure.signature, &failure.witness.why)));
+        all.extend(others.map(|failure| Scenario.missing(&failure.signature, &failure.run.why)));
 
         for ((kind, name), count) in self.counts.0.iter().filter(|((kind, _), _)| *kind != Guarantee) {
             all.extend(self.of_count(*kind, name, count));
@@ -125,32 +125,33 @@ impl Summary {
     fn of_determinism(&self) -> Vec<Requirement> {
         const NAME: &str = "same-fingerprint";
         let mut all = Vec::new();
-        if self.different > 0 {
-            let runs = counted(self.different, "run");
+        let (repeated, different) = self.totals.repeated;
+        if different > 0 {
+            let runs = counted(different, "run");
             all.push(Determinism.violated(NAME, &format!("{runs} had another fingerprint in another process")));
         }
         if let (count, Some(why)) = &self.not_compared {
             let runs = counted(*count, "run");
             all.push(Determinism.missing(NAME, &format!("{runs} could not be repeated in another process: {why}")));
         }
-        if all.is_empty() && self.compared_equal > 0 {
-            all.push(Determinism.held(NAME, self.compared_equal));
+        if all.is_empty() && repeated > 0 {
+            all.push(Determinism.held(NAME, repeated));
         }
         all
     }
 
     /// Some generated scenarios let no client do anything, so a small share of them may prove nothing.
     fn of_swarm(&self) -> Vec<Requirement> {
-        if self.drawn == 0 {
+        if self.totals.drawn == 0 {
             return Vec::new();
         }
-        let all_runs = counted(self.drawn, "run");
+        let all_runs = counted(self.totals.drawn, "run");
         let inconclusive = self.inconclusive_runs();
         let shares = [
             (
                 "conclusive-runs",
                 inconclusive,
-                inconclusive * 100 < self.drawn * INCONCLUSIVE_PERCENT,
+                inconclusive * 100 < self.totals.drawn * INCONCLUSIVE_PERCENT,
                 format!(
                     "The swarm was inconclusive in {inconclusive} of {all_runs} ({:.1} %); a pass needs under {INCONCLUSIVE_PERCENT} %.",
                     100.0 * self.inconclusive_share()
@@ -159,7 +160,7 @@ impl Summary {
             (
                 checker::WORK_LIMIT,
                 self.over_budget,
-                self.over_budget * 100 <= self.drawn * OVER_BUDGET_PERCENT,
+                self.over_budget * 100 <= self.totals.drawn * OVER_BUDGET_PERCENT,
                 format!(
                     "The budget of work ran out in {} of {all_runs}; a pass allows {OVER_BUDGET_PERCENT} %.",
                     self.over_budget
@@ -167,19 +168,18 @@ impl Summary {
             ),
         ];
         let requirement = |(name, runs, is_allowed, reason): (&str, u64, bool, String)| match runs {
-            0 => Coverage.held(name, self.drawn),
+            0 => Coverage.held(name, self.totals.drawn),
             _ if is_allowed => Coverage.skipped(name, &reason),
             _ => Coverage.missing(name, &reason),
         };
         shares.into_iter().map(requirement).collect()
     }
 
-    /// The status of a violated requirement, after the decisions of the gate.
+    /// The status of a violated requirement, after the decisions about known failures.
     fn of_violation(&self, kind: RequirementKind, name: &str, count: &Count) -> Option<Requirement> {
         let standing = |signature: &Option<String>| self.tally.worst_violation(signature.as_ref()?);
         let worst = count.violated_in.iter().max_by_key(|signature| standing(signature))?;
-        let why =
-            worst.as_ref().and_then(|signature| self.failures.get(signature)).map(|failure| &*failure.witness.why);
+        let why = worst.as_ref().and_then(|signature| self.failures.get(signature)).map(|failure| &*failure.run.why);
         let violated = kind.violated(name, why.unwrap_or("a scenario expects this violation"));
         Some(match standing(worst) {
             Some(Standing::New) => violated,
@@ -208,11 +208,11 @@ impl Summary {
     fn of_guarantees(&self) -> Vec<Requirement> {
         let keys = || self.counts.0.keys().map(|(kind, name)| (*kind, name.as_str()));
         let mut checks: LeanSet<&str> = checker::CHECKS.iter().map(|check| check.id).collect();
-        checks.extend(self.cases.keys().map(String::as_str).filter(|check| !has_own_entry(keys(), check)));
+        checks.extend(self.totals.cases.keys().map(String::as_str).filter(|check| !has_own_entry(keys(), check)));
         checks.extend(keys().filter(|(kind, _)| *kind == Guarantee).map(|(_, name)| name));
 
         let mut allowed: LeanMap<&str, u64> = LeanMap::new();
-        for ((_, check), findings) in self.allowed.values().flat_map(|runs| &runs.findings) {
+        for ((_, check), findings) in self.totals.allowed.values().flat_map(|runs| &runs.findings) {
             *allowed.entry(check).or_default() += findings;
         }
 
@@ -220,7 +220,7 @@ impl Summary {
             let count = self.counts.0.get(&(Guarantee, check.to_owned()));
             let allowed = allowed.get(check).copied().unwrap_or(0);
             // An allowed finding is no case in which its guarantee has held.
-            let held = self.cases.get(check).map_or(0, |cases| cases.saturating_sub(allowed));
+            let held = self.totals.cases.get(check).map_or(0, |cases| cases.saturating_sub(allowed));
             match count.and_then(|count| self.of_violation(Guarantee, check, count)) {
                 Some(violation) => violation,
                 None if held > 0 => Guarantee.held(check, held),
@@ -228,24 +228,26 @@ impl Summary {
                 None => Guarantee.skipped(check, CampaignReport::NO_CASE),
             }
         };
-        if self.runs == 0 { Vec::new() } else { checks.into_iter().map(requirement).collect() }
+        if self.totals.runs == 0 { Vec::new() } else { checks.into_iter().map(requirement).collect() }
     }
 
     /// The kinds of fault that a plan searches with.
     pub(crate) fn requirements_of_plan(&self, plan: &Identity) -> Vec<Requirement> {
-        let with_effect = |kind: &str| self.faults.get(kind).map_or(0, |runs| runs.took_effect);
+        let with_effect = |kind: &str| self.totals.faults.get(kind).map_or(0, |runs| runs.took_effect);
         let status = |kind: &str, is_tested: bool, reason| {
             if is_tested { Fault.held(kind, with_effect(kind)) } else { Fault.skipped(kind, reason) }
         };
         if !plan.is_hunt {
-            let kinds = self.faults.keys().filter(|kind| !["heal", "check"].contains(&kind.as_str()));
+            let kinds = self.totals.faults.keys().filter(|kind| !["heal", "check"].contains(&kind.as_str()));
             return kinds.map(|kind| status(kind, with_effect(kind) > 0, CampaignReport::NEVER_EFFECTIVE)).collect();
         }
 
         let kinds = self.met_work.iter().map(|(kind, has_met)| status(kind, *has_met, CampaignReport::NEVER_AT_WORK));
-        // A failure without any fault ends a hunt, and is a result.
+        // A failure without any fault ends a hunt, and is a result, unless it is accepted.
         let any = match self.with_effect {
-            0 if self.failures.is_empty() => Some(Fault.missing("any-fault", "Faults had an effect in 0 runs.")),
+            0 if self.open_failures().next().is_none() => {
+                Some(Fault.missing("any-fault", "Faults had an effect in 0 runs."))
+            }
             0 => None,
             runs => Some(Fault.held("any-fault", runs)),
         };
@@ -255,8 +257,8 @@ impl Summary {
     /// The planned runs that are missing, unless a failure has ended the campaign. `may_end_early`: it had a limit of time.
     pub fn missing_runs(&self, plan: &Identity, may_end_early: bool) -> Option<Requirement> {
         let planned =
-            plan.own_runs().filter(|planned| *planned > self.runs && self.open_failures().next().is_none())?;
-        let runs = format!("{} of the {} planned runs", number(planned - self.runs), number(planned));
+            plan.own_runs().filter(|planned| *planned > self.totals.runs && self.open_failures().next().is_none())?;
+        let runs = format!("{} of the {} planned runs", number(planned - self.totals.runs), number(planned));
         Some(match may_end_early {
             true => Runs.skipped("planned-runs", &format!("The campaign ended without {runs}.")),
             false => Runs.missing("planned-runs", &format!("The campaign lacks {runs}.")),

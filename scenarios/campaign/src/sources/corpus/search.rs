@@ -4,8 +4,9 @@ use super::folder::Corpus;
 use super::guide::{Choice, Guide};
 use super::pool::Entry;
 use super::ranking::rarest_first;
-use crate::engine::{Named, Plan, Record, Source, VariantFile, interleaved, seed_of};
+use crate::engine::{Identity, Named, Plan, Record, Source, VariantFile, interleaved, seed_of};
 use crate::sources::swarm;
+use reports::Seed;
 use reports::text::counted;
 use scenarios_application::Finished;
 use scenarios_file::Scenario;
@@ -59,6 +60,12 @@ impl Search {
         Ok(Search { plan: plan.clone(), mode, out: out.to_owned(), earlier: Mutex::default(), notes })
     }
 
+    /// Limits the plan to [`Search::round`], if there is such a number, and returns the number.
+    pub fn plan_one_round(&mut self) -> Option<u64> {
+        self.plan.runs = Some(self.round()?);
+        self.plan.runs
+    }
+
     /// On Apache Kafka, the number of runs after which each scenario has had one.
     pub fn round(&self) -> Option<u64> {
         if let Mode::Confirm(entries) = &self.mode { Some(entries.len() as u64) } else { None }
@@ -68,26 +75,11 @@ impl Search {
         self.earlier.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes a run from the file of a shard that is continued. The corpus has changed since, so its choice cannot be made again.
-    pub fn continue_after(&self, record: &Record) {
-        self.earlier().insert(record.k, record.scenario.clone());
-        if let Mode::Learn { guide, .. } = &self.mode {
-            let scenario = record.file.as_ref().and_then(|file| file.text.parse().ok());
-            let drawn = || (record.scenario == swarm::NAME).then(|| self.plan.spec(record.k).scenario);
-            guide.ended(record, scenario.or_else(drawn).as_ref());
-        }
-    }
-
-    /// See [`Guide::finish`].
-    pub fn finish(&self) -> io::Result<Option<String>> {
-        if let Mode::Learn { guide, .. } = &self.mode { guide.finish().map(Some) } else { Ok(None) }
-    }
-
     fn variant(&self, mut scenario: Scenario, seed: u64) -> RunSpec {
         (scenario.name, scenario.run.seed) = (swarm::VARIANT.to_owned(), Some(seed));
         scenario.cluster.software = self.plan.scenarios[0].scenario.cluster.software.clone();
         scenario.cluster.given = self.plan.scenarios[0].scenario.cluster.given.clone();
-        let file = VariantFile::path(&self.out, &format!("{seed:016x}"));
+        let file = VariantFile::path(&self.out, Seed(seed));
         RunSpec { bug: self.plan.bug, ..RunSpec::new(&file.to_string_lossy(), scenario, seed) }
     }
 
@@ -96,7 +88,7 @@ impl Search {
         match self.earlier().get(&k).map(String::as_str) {
             Some(swarm::NAME) => return None,
             Some(swarm::VARIANT) => {
-                let file = scenarios_file::check(&VariantFile::path(&self.out, &format!("{seed:016x}")));
+                let file = scenarios_file::check(&VariantFile::path(&self.out, Seed(seed)));
                 return Some(self.variant(file.ok()?.scenario, seed));
             }
             _ => {}
@@ -188,8 +180,30 @@ impl Source for Search {
         self.guided(k, seed_of(self.plan.campaign, k)).unwrap_or_else(|| self.plan.spec(k))
     }
 
+    fn description(&self, _: &Identity) -> String {
+        crate::sources::scenarios::describe(&self.plan)
+    }
+
+    fn arguments(&self) -> String {
+        " --corpus".to_owned()
+    }
+
+    /// The corpus has changed since that run, so its choice cannot be made again.
+    fn resume(&self, record: &Record) {
+        self.earlier().insert(record.k, record.scenario.clone());
+        if let Mode::Learn { guide, .. } = &self.mode {
+            let scenario = record.file.as_ref().and_then(|file| file.text.parse().ok());
+            let drawn = || (record.scenario == swarm::NAME).then(|| self.plan.spec(record.k).scenario);
+            guide.ended(record, scenario.or_else(drawn).as_ref());
+        }
+    }
+
+    fn finish(&self) -> io::Result<Option<String>> {
+        if let Mode::Learn { guide, .. } = &self.mode { guide.finish().map(Some) } else { Ok(None) }
+    }
+
     fn complete(&self, record: &mut Record, spec: &RunSpec, _: Option<Finished>) {
-        let is_variant = VariantFile::path(&self.out, &record.seed) == Path::new(&spec.named);
+        let is_variant = VariantFile::path(&self.out, record.seed) == Path::new(&spec.named);
         record.drawn = is_variant || spec.named == swarm::NAME;
         record.file = is_variant.then(|| VariantFile::of(spec));
 

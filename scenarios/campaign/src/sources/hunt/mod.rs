@@ -1,7 +1,7 @@
-//! Draws faults for an application, as the source of a campaign.
+//! Generates faults for an application, as the source of a campaign.
 //!
 //! Run 0 has no faults, and each shard begins with it. The others aim their faults at what the application does without any, under
-//! their kind of [`traffic`].
+//! their [input rate](input_rates).
 
 mod faults;
 mod input_rates;
@@ -9,9 +9,11 @@ mod input_shapes;
 mod shrink;
 mod source;
 
-pub use source::Draws;
+pub use source::Hunt;
 
 use super::corpus::Guide;
+use crate::baseline::KnownFailures;
+use crate::engine::{Done, Ending, Record};
 use scenarios_application::{AFTER_FAILURE, Finished, Goal, MAX_TIME_LIMIT};
 use scenarios_file::{Action, ClientKind, OUTSIDE_ACTIONS, Scenario, SimDuration, Step};
 use scenarios_runner::phases::Options;
@@ -47,12 +49,13 @@ pub struct Hunter {
     pub deadline: Duration,
     /// With `--corpus`.
     pub guide: Option<Arc<Guide>>,
+    pub known_failures: KnownFailures,
 }
 
 /// One run of the application in this process.
-pub struct Attempt {
-    pub spec: RunSpec,
-    pub run: Finished,
+struct Attempt {
+    spec: RunSpec,
+    run: Finished,
 }
 
 impl Hunter {
@@ -99,7 +102,7 @@ impl Hunter {
         }
     }
 
-    pub fn folder(&self, seed: u64) -> PathBuf {
+    fn folder(&self, seed: u64) -> PathBuf {
         self.dir.join(format!("{}-{seed:016x}", self.base.scenario.name))
     }
 
@@ -152,7 +155,7 @@ impl Hunter {
     }
 
     /// The run with these faults only. Its command names the scenario in its folder.
-    pub fn spec(&self, seed: u64, steps: Vec<Step>) -> RunSpec {
+    fn spec(&self, seed: u64, steps: Vec<Step>) -> RunSpec {
         // The application cannot use the time of a long outage.
         let outage: Duration = steps.iter().filter_map(|step| self.outage_of(step)).sum();
 
@@ -183,9 +186,17 @@ impl Hunter {
         RunSpec { clients, bug: self.base.bug, ..RunSpec::new(&file.to_string_lossy(), scenario, seed) }
     }
 
+    /// The record of an attempt, with the decision about its accepted failures.
+    fn record(&self, k: u64, Attempt { spec, run }: &Attempt) -> Record {
+        let mut record = Record::from(&Done::of(k, spec, Ending::Judged(run.report.clone().into()), Duration::ZERO));
+        record.add_spec(spec);
+        self.known_failures.accept(&mut record);
+        record
+    }
+
     /// # Errors
     /// The machine has failed.
-    pub fn attempt(&self, spec: RunSpec) -> Result<Attempt, String> {
+    fn attempt(&self, spec: RunSpec) -> Result<Attempt, String> {
         let logs = scenarios_runner::logs::unfinished(&self.dir, &spec.scenario.name, spec.seed);
         let run = spec.try_run(&Options { guest_logs: Some(logs.clone()), ..Options::default() }, &|_| {})?;
         if !self.is_interrupted() {

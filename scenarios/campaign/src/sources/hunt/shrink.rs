@@ -1,17 +1,20 @@
-//! Reduces a failure of an application to the faults that it needs, and measures how often they cause it.
+//! Shrinks a failure of an application to the faults that it needs, and measures how often they cause it.
 //!
 //! [`crate::shrink`] relies on runs that repeat. In real time they do not, so here each question about a set of faults is answered
 //! by several runs. Inside the simulated world, those have different seeds.
 
-use super::{Attempt, Draws, Hunter};
-use crate::engine::{Done, Ending, Failure, Reduction, Source, in_parallel, seed_of};
+use super::source::FaultyRuns;
+use super::{Attempt, Hunter};
+use crate::engine::{Failure, Keeping, Reduction, in_parallel, seed_of};
 use crate::shrink::disk_models;
 use broker_types::lean::LeanSet;
 use checker::Verdict;
-use reports::RunReport;
 use reports::hit::Client;
+use reports::kinds::KNOWN;
 use reports::text::counted;
+use reports::{Fingerprint, RunReport};
 use scenarios_file::{Action, Step};
+use scenarios_program::{Error, Result};
 use scenarios_runner::bench::real_time;
 use scenarios_runner::phases::NOT_REPEATABLE;
 use scenarios_spec::ClientSpec;
@@ -20,7 +23,6 @@ use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 /// How many runs must pass before a fault counts as needed.
 const NEEDED_TRIES: u64 = 3;
@@ -35,11 +37,14 @@ struct Rate {
 }
 
 impl Attempt {
+    /// `check` is the name of a failure: a check, with its group if it has one, or a kind that `--accept` knows.
     fn fails(&self, check: &str) -> bool {
-        self.run.report.violations.iter().any(|violation| match reports::group_of(violation) {
+        let report = &self.run.report;
+        let is_named = |violation: &checker::Violation| match reports::group_of(violation) {
             Some(group) => format!("{}: {group}", violation.check) == check,
             None => violation.check == check,
-        })
+        };
+        report.violations.iter().any(is_named) || reports::kinds::kinds_of(report).contains_key(check)
     }
 
     /// The services that faults of this action's kind have hit.
@@ -51,10 +56,6 @@ impl Attempt {
             application.members.iter().find(|member| member.name == *name)?.service.clone()
         });
         services.collect()
-    }
-
-    pub(super) fn signature(&self) -> String {
-        Done::of(0, &self.spec, Ending::Judged(self.run.report.clone().into()), Duration::ZERO).signature()
     }
 
     fn save(&mut self, folder: &Path) -> std::io::Result<()> {
@@ -69,30 +70,39 @@ impl Attempt {
     }
 }
 
-impl Draws {
-    /// Reduces a failure until `deadline`, tries the result `tries` times, and writes its folder. `say` gets the progress.
-    pub fn reduce(&self, failure: &Failure, tries: u64, deadline: Duration, say: &dyn Fn(String)) -> Reduction {
-        let Some(mut best) = self.witness(failure) else { return self.unreduced(failure) };
-        let (mut hunter, check) = (Arc::new(Hunter { deadline, ..self.hunter_of(&best.spec).clone() }), &failure.check);
+impl FaultyRuns {
+    /// Shrinks a failure, tries the result `tries` times, and writes its folder.
+    pub(super) fn shrink(&self, failure: &Failure, tries: u64, keeping: &Keeping<'_>) -> Result<Reduction> {
+        let Some(mut best) = self.failing_attempt(failure) else { return self.unreduced(failure) };
+        let deadline = real_time() + keeping.shrink_time.unwrap_or_default();
+        let mut hunter = Arc::new(Hunter { deadline, ..self.hunter_of(&best.spec).clone() });
+        let check = &failure.check;
 
-        let (mut sentences, mut rate) = (Vec::new(), Value::Null);
+        let mut sentences = Vec::new();
+        let mut rate = Value::Null;
         if best.spec.scenario.steps.is_empty() {
-            let end = if failure.witness.k == 0 { ", so none was injected" } else { ", once the input came over time" };
-            sentences.push(format!("That happened without any fault{end}."));
-        } else if best.run.report.verdict == Verdict::Violation && best.fails(check) {
-            say(format!("{check} fails: removing the faults that it does not need"));
+            sentences.extend(hunter.without_faults(failure.run.k, &best));
+        } else if let Some(time) = keeping.shrink_time
+            && best.run.report.verdict == Verdict::Violation
+            && best.fails(check)
+        {
+            keeping.announce(&failure.signature, time);
             best = hunter.shrink(best, check);
             let mut spared = 0;
             if let Some(milder) = hunter.on_ordered_disk(&best) {
                 match milder.rate(best.spec.seed, &best.spec.scenario.steps, check, tries, true) {
-                    (_, Some(witness)) => (hunter, best) = (milder, witness),
+                    (_, Some(failing)) => (hunter, best) = (milder, failing),
                     (rate, None) => spared = rate.runs,
                 }
             }
 
-            say(format!("{check}: {} with what is left, and as many without", counted(tries, "run")));
-            let (seed, steps) = (best.spec.seed, &best.spec.scenario.steps);
-            let [with, without] = [&steps[..], &[]].map(|steps| hunter.rate(seed, steps, check, tries, false).0);
+            let steps = &best.spec.scenario.steps;
+            if !keeping.output.quiet {
+                let faults = counted(steps.len() as u64, "fault");
+                eprintln!("    to {faults}; {} with them follow, and as many without", counted(tries, "run"));
+            }
+            let [with, without] =
+                [&steps[..], &[]].map(|steps| hunter.rate(best.spec.seed, steps, check, tries, false).0);
             sentences.extend((with.runs > 0).then(|| rate_sentence(steps, with, without, hunter.guests() > 0)));
             sentences.extend(disk_models::claim(&best.spec.scenario, spared));
             rate = json!({ "with": with, "without": without, "faults": steps });
@@ -102,31 +112,31 @@ impl Draws {
         }
 
         let folder = hunter.folder(best.spec.seed);
-        best.save(&folder).unwrap_or_else(|error| eprintln!("trial: {}: {error}", folder.display()));
+        best.save(&folder).map_err(|error| Error::cannot_write(&folder, error))?;
         let report = &best.run.report;
-        Reduction {
-            fingerprint: Some(format!("{:032x}", report.fingerprint)),
+        Ok(Reduction {
+            fingerprint: Some(Fingerprint(report.fingerprint)),
             events: report.events,
-            why: explanation(report, sentences),
+            why: explanation(report, check, sentences),
             story: reports::terminal::story_with_account(report),
             faults_in_words: reports::campaign::faults_in_words(report),
             rate,
             ..Reduction::of(failure, &best.spec)
-        }
+        })
     }
 
     /// Of a run that cannot be had again, the scenario is all that can be kept.
-    fn unreduced(&self, failure: &Failure) -> Reduction {
-        let spec = self.spec(failure.witness.k);
-        let folder = self.hunter_of(&spec).folder(failure.witness.seed);
+    fn unreduced(&self, failure: &Failure) -> Result<Reduction> {
+        let spec = self.spec(failure.run.k);
+        let folder = self.hunter_of(&spec).folder(failure.run.seed);
         let _ = std::fs::remove_dir_all(&folder);
-        spec.save_scenario(&folder).unwrap_or_else(|error| eprintln!("trial: {}: {error}", folder.display()));
+        spec.save_scenario(&folder).map_err(|error| Error::cannot_write(&folder, error))?;
 
         let mut reduction = Reduction::of(failure, &spec);
         if reduction.fingerprint.is_some() {
             reduction.why = format!("{} {DIFFERENT}", reduction.why);
         }
-        reduction
+        Ok(reduction)
     }
 }
 
@@ -145,9 +155,12 @@ fn service_field(action: &mut Action) -> Option<&mut Option<String>> {
 }
 
 /// The failure, then `sentences`, and then what the run itself says about its causes.
-fn explanation(report: &RunReport, sentences: Vec<String>) -> String {
-    let failure =
-        reports::failure(report).or_else(|| Some(format!("{}.", report.reasons.first()?.trim_end_matches('.'))));
+fn explanation(report: &RunReport, check: &str, sentences: Vec<String>) -> String {
+    // The first violation of the run can be an accepted one.
+    let is_first =
+        reports::first_check(report).is_none_or(|first| check.starts_with(first) || check.starts_with(KNOWN));
+    let own = if is_first { reports::failure(report) } else { reports::kinds::examples_of(report).remove(check) };
+    let failure = own.or_else(|| Some(format!("{}.", report.reasons.first()?.trim_end_matches('.'))));
     let errors = report.account().worst(reports::account::Kind::Errors).map(|entry| entry.sentence.clone());
     let is_forced = report.timeline.guests.as_ref().is_some_and(|guests| guests.has_forced_switch);
     let lines = report.timeline.caveats.iter().cloned().chain(is_forced.then(|| NOT_REPEATABLE.to_owned()));
@@ -164,6 +177,22 @@ fn rate_sentence(steps: &[Step], with: Rate, without: Rate, are_seeds: bool) -> 
 }
 
 impl Hunter {
+    /// The sentences about run `k`, which has failed although it had no fault.
+    fn without_faults(&self, k: u64, failed: &Attempt) -> Vec<String> {
+        if k > 0 {
+            return vec!["That happened without any fault, once the input came over time.".to_owned()];
+        }
+        // Only a single command can run in real time.
+        let has_real_time = matches!(&failed.spec.clients, ClientSpec::Simulated(application) if application.system.is_none())
+            && failed.spec.scenario.cluster.software.apache.is_none();
+        let advice = has_real_time.then_some("If the application needs an external service, add --real-time.");
+        ["That happened without any fault, so none was injected."]
+            .into_iter()
+            .chain(advice)
+            .map(str::to_owned)
+            .collect()
+    }
+
     fn is_over(&self) -> bool {
         self.is_interrupted() || real_time() > self.deadline
     }
@@ -190,8 +219,8 @@ impl Hunter {
         once: bool,
     ) -> (Rate, Option<Attempt>) {
         let (hunter, steps, stop) = (self.clone(), steps.to_vec(), Arc::new(AtomicBool::new(self.is_over())));
-        let (mut rate, mut witness) = (Rate::default(), None);
-        // In parallel, the machine's speed would choose the witness.
+        let (mut rate, mut failing) = (Rate::default(), None);
+        // In parallel, the machine's speed would choose the failing run.
         let jobs = if once && self.guests() > 0 { 1 } else { self.jobs };
         // The first run has the given seed. A second one of guests with that seed would be the same run.
         let attempt = move |k| {
@@ -206,11 +235,11 @@ impl Hunter {
             rate.runs += 1;
             if attempt.fails(check) {
                 rate.failed += 1;
-                witness.get_or_insert(attempt);
+                failing.get_or_insert(attempt);
                 stop.fetch_or(once, Ordering::Relaxed);
             }
         }
-        (rate, witness)
+        (rate, failing)
     }
 
     /// Removes faults while `check` still fails: first halves, at last single ones.

@@ -5,15 +5,17 @@ use super::faults::schedule;
 use super::faults::services::System;
 use super::faults::timing::Subject;
 use super::{Attempt, DURATION, Hunter};
-use crate::engine::{Done, Ending, Failure, Record, Source, seed_of};
+use crate::engine::{Failure, Identity, Keeping, Record, Reduction, Source, VariantFile, seed_of};
 use crate::sources::corpus::Choice;
 use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
 use reports::AssumptionKind::NotSearched;
 use scenarios_application::Finished;
 use scenarios_application::simulated::Role;
-use scenarios_file::{Action, NoArguments, Scenario, Step, Trigger};
+use scenarios_file::{Action, ClientKind, NoArguments, Scenario, Step, Trigger};
+use scenarios_program::{Error, Result};
 use scenarios_spec::{ClientSpec, RunSpec};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -22,6 +24,78 @@ const MAX_VARIED_STEPS: usize = 6;
 
 const SPARED: &str =
     "No fault was aimed at the fetch of committed offsets, because librdkafka can hang after that (its issue 5586).";
+
+/// The source of `trial hunt`.
+pub struct Hunt {
+    hunter: Hunter,
+    /// The number of runs with and without the faults of each failure.
+    tries: u64,
+    /// Run 0 decides what these are.
+    faulty_runs: OnceLock<FaultyRuns>,
+    resumed: Arc<Mutex<BTreeMap<u64, Scenario>>>,
+}
+
+impl Hunt {
+    pub fn new(hunter: Hunter, tries: u64) -> Self {
+        Hunt { hunter, tries, faulty_runs: OnceLock::new(), resumed: Arc::default() }
+    }
+
+    fn faulty_runs(&self) -> &FaultyRuns {
+        self.faulty_runs.get().expect("the engine begins with the first run")
+    }
+}
+
+impl Source for Hunt {
+    fn spec(&self, k: u64) -> RunSpec {
+        self.faulty_runs().spec(k)
+    }
+
+    fn description(&self, plan: &Identity) -> String {
+        let count = plan.own_runs().map_or("runs".to_owned(), |runs| (runs - 1).to_string());
+        format!("one run without faults, then {count} with injected faults")
+    }
+
+    fn identify(&self, plan: &mut Identity) {
+        plan.is_hunt = true;
+    }
+
+    fn arguments(&self) -> String {
+        let Hunter { base, may_restart, may_shape_input, may_delay_threads, guide, .. } = &self.hunter;
+        // The path of their Kafka may differ between shards.
+        let (_, arguments) = RunSpec { scenario: Scenario::default(), ..base.clone() }.command_around_name();
+        format!("{may_restart} {may_shape_input} {may_delay_threads} {} {arguments}", guide.is_some())
+    }
+
+    fn clients(&self) -> ClientSpec {
+        self.hunter.base.clients.clone()
+    }
+
+    fn first_run(&self) -> Result<Option<(RunSpec, Finished)>> {
+        let without_faults = self.hunter.spec(seed_of(self.hunter.base.seed, 0), Vec::new());
+        let Attempt { spec, run } = self.hunter.attempt(without_faults).map_err(Error::Machine)?;
+        self.faulty_runs.get_or_init(|| FaultyRuns::new(self.hunter.clone(), &run, self.resumed.clone()));
+        Ok(Some((spec, run)))
+    }
+
+    fn resume(&self, record: &Record) {
+        let parse = |file: &VariantFile| scenarios_file::parse_for(ClientKind::Outside, "shard", &file.text).ok();
+        lock(&self.resumed).extend(record.file.as_ref().and_then(parse).map(|scenario| (record.k, scenario)));
+        self.hunter.guide.iter().for_each(|guide| guide.ended(record, None));
+    }
+
+    fn complete(&self, record: &mut Record, spec: &RunSpec, run: Option<Finished>) {
+        self.faulty_runs().complete(record, spec, run);
+    }
+
+    fn keep(&self, failure: &Failure, keeping: &Keeping<'_>) -> Result<Option<Reduction>> {
+        // The machine can have failed in run 0 of a resumed shard.
+        self.faulty_runs.get().map(|runs| runs.shrink(failure, self.tries, keeping)).transpose()
+    }
+
+    fn finish(&self) -> std::io::Result<Option<String>> {
+        self.hunter.guide.as_ref().map(|guide| guide.finish()).transpose()
+    }
+}
 
 /// The runs with one kind of traffic.
 struct Lane {
@@ -40,7 +114,7 @@ impl Lane {
     fn subject(&self) -> Option<&Subject> {
         let measure = || {
             let attempt = self.hunter.attempt(self.without_faults()).ok()?;
-            if !attempt.record(0).is_failure() {
+            if !self.hunter.record(0, &attempt).is_open_failure() {
                 return Some(subject_of(&self.hunter, &attempt.run));
             }
             if !self.hunter.is_interrupted() {
@@ -49,15 +123,6 @@ impl Lane {
             None
         };
         self.subject.get_or_init(measure).as_ref()
-    }
-}
-
-impl Attempt {
-    fn record(&self, k: u64) -> Record {
-        let ending = Ending::Judged(self.run.report.clone().into());
-        let mut record = Record::from(&Done::of(k, &self.spec, ending, Duration::ZERO));
-        record.add_spec(&self.spec);
-        record
     }
 }
 
@@ -92,19 +157,22 @@ fn subject_of(hunter: &Hunter, without_faults: &Finished) -> Subject {
     Subject { profile: without_faults.profile.clone(), system, scenario, shapes, may_restart, is_simulated, longest }
 }
 
-pub struct Draws {
+/// The runs with faults, which aim at what the application did without any.
+pub(super) struct FaultyRuns {
     /// The first one has the traffic of the command line.
     lanes: Vec<Lane>,
     kinds: Vec<&'static str>,
     /// Run 0 has started a JVM, and the agent is there.
     delays_threads: bool,
     unsearched: Vec<reports::Assumption>,
+    /// For each failing run of a resumed shard, its scenario. The corpus that chose it has changed since.
+    resumed: Arc<Mutex<BTreeMap<u64, Scenario>>>,
     /// For each kind of failure, the run of this process with the fewest faults.
     failed: Mutex<LeanMap<String, Attempt>>,
 }
 
-impl Draws {
-    pub fn new(mut hunter: Hunter, without_faults: &Finished) -> Self {
+impl FaultyRuns {
+    fn new(mut hunter: Hunter, without_faults: &Finished, resumed: Arc<Mutex<BTreeMap<u64, Scenario>>>) -> Self {
         // A run that has failed may have had no chance to commit.
         if without_faults.report.verdict == checker::Verdict::Pass {
             hunter.add_groups_without_commits(&without_faults.profile.groups_without_commits);
@@ -133,7 +201,14 @@ impl Draws {
         let lane = |hunter, subject| Lane { hunter, subject, unreported: Mutex::default() };
         let mut lanes = vec![lane(hunter, Some(subject).into())];
         lanes.extend(others.into_iter().flatten().map(|hunter| lane(hunter, OnceLock::new())));
-        Draws { lanes, kinds, delays_threads: has_java && lack.is_none(), unsearched, failed: Mutex::default() }
+        FaultyRuns {
+            lanes,
+            kinds,
+            delays_threads: has_java && lack.is_none(),
+            unsearched,
+            resumed,
+            failed: Mutex::default(),
+        }
     }
 
     fn lane_of(&self, scenario: &Scenario) -> &Lane {
@@ -160,29 +235,32 @@ impl Draws {
     }
 
     /// The whole run that shows a failure. `None` if it has crashed or hung, or if its seed gives another result now.
-    pub(super) fn witness(&self, Failure { signature, witness, .. }: &Failure) -> Option<Attempt> {
+    pub(super) fn failing_attempt(&self, Failure { signature, run, .. }: &Failure) -> Option<Attempt> {
         if let Some(kept) = lock(&self.failed).remove(signature) {
             return Some(kept);
         }
 
         // A worker has sent only its record. The user wants the files even after Ctrl+C.
-        let mut spec = witness.fingerprint.map(|_| self.spec(witness.k))?;
+        let mut spec = run.fingerprint.map(|_| self.spec(run.k))?;
         if let ClientSpec::Simulated(application) = &mut spec.clients {
             Arc::make_mut(application).signal = Arc::default();
         }
-        let again = Hunter { signal: Arc::default(), ..self.hunter_of(&spec).clone() }.attempt(spec).ok()?;
-        (again.signature() == *signature).then_some(again)
+        let hunter = Hunter { signal: Arc::default(), ..self.hunter_of(&spec).clone() };
+        let again = hunter.attempt(spec).ok()?;
+        let record = hunter.record(run.k, &again);
+        record.problem.as_ref().is_some_and(|problem| record.signature(problem) == *signature).then_some(again)
     }
-}
 
-impl Source for Draws {
     /// The scenario's own faults together with drawn ones.
-    fn spec(&self, k: u64) -> RunSpec {
+    pub(super) fn spec(&self, k: u64) -> RunSpec {
         let hunter = &self.lanes[0].hunter;
         let seed = seed_of(hunter.base.seed, k);
         let scenario = &hunter.base.scenario;
         if k == 0 {
             return hunter.spec(seed, Vec::new());
+        }
+        if let Some(stored) = lock(&self.resumed).get(&k) {
+            return self.lane_of(stored).hunter.spec(stored.run.seed.unwrap_or(seed), stored.steps.clone());
         }
         let turn = match hunter.guide.as_ref().map(|guide| guide.choose(k)) {
             Some(Choice::Vary(entry)) => return self.vary(entry.scenario(), seed),
@@ -216,7 +294,8 @@ impl Source for Draws {
         // In real time, a second run without faults can pass.
         let Lane { hunter, unreported, .. } = self.lane_of(&spec.scenario);
         if let Some(attempt) = lock(unreported).take() {
-            *record = Record { dependencies: std::mem::take(&mut record.dependencies), ..attempt.record(record.k) };
+            *record =
+                Record { dependencies: std::mem::take(&mut record.dependencies), ..hunter.record(record.k, &attempt) };
             run = Some(attempt.run);
         }
 
@@ -226,11 +305,12 @@ impl Source for Draws {
             record.met_work.entry(kind.to_owned()).or_default();
         }
 
-        // Only the runs that are kept get the file that their command names.
+        // Only a failing run gets the file that its command names.
         record.reproduce.clear();
+        record.file = record.problem.is_some().then(|| VariantFile::of(spec));
         record.assumptions.extend(self.unsearched.clone());
         if hunter.guests() == 0 {
-            let text = "Races of threads and power losses of the application were not searched; --simulated does that.";
+            let text = "Races of threads and power losses of the application were not searched; only a simulated hunt does that.";
             record.assumptions.push(NotSearched.minor(text.to_owned()));
         }
         record.drawn_faults = Some(spec.scenario.steps.len());

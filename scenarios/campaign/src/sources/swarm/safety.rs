@@ -17,7 +17,7 @@ use scenarios_file::{Acks, Action, Cluster, Cost, Scenario, Target, Workload};
 
 /// The reason why a draw cannot lose an acknowledged record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Safety {
+pub(crate) enum Safety {
     /// Processes and networks fail without limit, but no broker loses its page cache.
     KeptPages,
     /// Each record is synced before it is acknowledged, so all machines may lose power.

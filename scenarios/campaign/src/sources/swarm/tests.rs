@@ -1,3 +1,5 @@
+use super::cluster::{cleanup, settings};
+use super::faults::upgrades;
 use super::*;
 use broker_types::lean::LeanSet;
 use scenarios_file::{ACTIONS, ConfigScope};
@@ -7,7 +9,7 @@ static DRAWS: LazyLock<Vec<Scenario>> = LazyLock::new(|| (0..400).map(draw_featu
 
 #[test]
 fn each_draw_is_a_file_that_can_run() {
-    for scenario in DRAWS.iter().chain(&Vec::from_iter((0..60).map(storm::draw))) {
+    for scenario in DRAWS.iter().chain(&Vec::from_iter((0..60).map(stress::draw))) {
         let text = scenario.to_toml();
         assert_eq!(scenarios_file::parse(NAME, &text).as_ref().ok(), Some(scenario), "{text}");
         assert!(

@@ -13,7 +13,7 @@ const CHANCE: u64 = 85;
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
-pub(super) struct Theme {
+pub(crate) struct Theme {
     pub name: String,
     /// How often it is drawn; 1 by default.
     weight: usize,

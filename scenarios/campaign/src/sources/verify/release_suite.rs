@@ -5,9 +5,10 @@
 //! gives the same answer. Deadlines are never extended. A run that finishes but is inconclusive is retried with up to
 //! three other seeds.
 
+use super::demands::{Demands, Part};
 use super::removed_conditions::RemovedConditions;
 use super::{Index, kafka};
-use crate::engine::{Demands, Named, Part, Plan, Record, Source, interleaved, seed_of};
+use crate::engine::{Identity, Named, Record, Source, interleaved, seed_of};
 use crate::sources::corpus::Search;
 use crate::sources::swarm;
 use broker_types::planted::Bug;
@@ -16,7 +17,7 @@ use scenarios_file::{CatalogEntry, Software, kept_names};
 use scenarios_spec::RunSpec;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
 /// The folders of kept scenarios, each with its part and the number of seeds on our broker.
 const KEPT: [(&str, Part, usize); 4] =
@@ -33,20 +34,28 @@ const RETRIES: u64 = 3;
 
 type Runs = Vec<(Part, String)>;
 
-pub struct Set {
+pub struct ReleaseSuite {
     software: Software,
     campaign: u64,
-    bug: Option<Bug>,
+    pub bug: Option<Bug>,
     /// By name, with the swarm.
     scenarios: BTreeMap<String, Named>,
     runs: Runs,
     /// The number of scenarios that this broker cannot run.
     left_out: usize,
     /// It chooses the fresh draws.
-    pub search: Option<Arc<Search>>,
+    pub search: Option<Search>,
     index: Mutex<Index>,
     order: kafka::Order,
     removed: Option<RemovedConditions>,
+    /// The version or folder of Apache Kafka whose index of branches the runs fill.
+    pub indexed: Option<String>,
+    /// What is tested, for the verdict.
+    pub build: String,
+    /// Each changed line and branch must run.
+    pub needs_all_changes: bool,
+    /// The tested code is that of the baseline.
+    pub is_unchanged: bool,
 }
 
 fn of_part<T: ToString>(part: Part, names: impl IntoIterator<Item = T>) -> Runs {
@@ -91,7 +100,7 @@ fn for_upgrade() -> Runs {
     written.chain(of_part(Part::Swarm, [swarm::NAME; UPGRADE_DRAWS])).collect()
 }
 
-impl Set {
+impl ReleaseSuite {
     /// The shipped index orders the runs until `index` is complete. Most branches keep their hashes in another version.
     pub fn new(software: &Software, index: Index, campaign: u64, bug: Option<Bug>) -> Self {
         let order = match &software.apache {
@@ -121,7 +130,7 @@ impl Set {
         let sample = runs.iter().step_by((runs.len() / compared).max(1)).take(compared).map(|(_, name)| name);
         runs.extend(of_part(Part::Determinism, sample));
         let left_out = all - scenarios.len() + order.left_out;
-        Set {
+        ReleaseSuite {
             software: software.clone(),
             campaign,
             bug,
@@ -132,6 +141,10 @@ impl Set {
             index: index.into(),
             order,
             removed: None,
+            indexed: None,
+            build: String::new(),
+            needs_all_changes: false,
+            is_unchanged: false,
         }
     }
 
@@ -145,7 +158,12 @@ impl Set {
         self.scenarios.values_mut().for_each(Named::run_to_end);
     }
 
-    pub fn demands(&self) -> Demands {
+    /// Each scenario once. The suite decides their order.
+    pub fn scenarios(&self) -> Vec<Named> {
+        self.scenarios.values().cloned().collect()
+    }
+
+    fn demands(&self) -> Demands {
         let software = scenarios_spec::node_software(&self.software, None, Default::default());
         let checks = checker::CHECKS.iter().filter(|check| software.behavior().turns_off(check.id).is_none());
         let parts = (0..self.needed()).map(|k| self.run(k).map_or(Part::Swarm, |(part, _)| *part));
@@ -154,38 +172,15 @@ impl Set {
             checks: checks.map(|check| check.id.to_owned()).collect(),
             left_out: self.left_out as u64,
             removed_places: self.removed.as_ref().map(|removed| removed.places.clone()).unwrap_or_default(),
-            ..Demands::default()
+            needs_all_changes: self.needs_all_changes,
+            is_unchanged: self.is_unchanged,
+            build: self.build.clone(),
         }
     }
 
     /// The number of runs that a pass needs.
     pub fn needed(&self) -> u64 {
         self.runs.len() as u64 + self.search.as_ref().map_or(0, |search| search.round().unwrap_or(CORPUS_RUNS))
-    }
-
-    /// A plan with each scenario once. The set decides their order.
-    pub fn plan(&self) -> Plan {
-        Plan {
-            scenarios: self.scenarios.values().cloned().collect(),
-            campaign: self.campaign,
-            runs: Some(self.needed()),
-            shard: (0, 1),
-            jobs: 1,
-            bug: self.bug,
-            compare: true,
-            settings: Vec::new(),
-            seed: None,
-            crash_points: Vec::new(),
-            needs_each: false,
-        }
-    }
-
-    /// Keeps what the runs have recorded, and returns the file.
-    ///
-    /// # Errors
-    /// The cache cannot be written.
-    pub fn save_index(&self, baseline: &str) -> std::io::Result<std::path::PathBuf> {
-        self.index.lock().unwrap_or_else(PoisonError::into_inner).save(baseline)
     }
 
     fn run(&self, k: u64) -> Option<&(Part, String)> {
@@ -198,11 +193,11 @@ impl Set {
 
     /// The search of a fresh draw, and its number there.
     fn guided(&self, k: u64) -> Option<(&Search, u64)> {
-        self.search.as_deref().zip(k.checked_sub(self.runs.len() as u64))
+        self.search.as_ref().zip(k.checked_sub(self.runs.len() as u64))
     }
 }
 
-impl Source for Set {
+impl Source for ReleaseSuite {
     fn spec(&self, k: u64) -> RunSpec {
         if let Some((search, k)) = self.guided(k) {
             return search.spec(k);
@@ -210,6 +205,36 @@ impl Source for Set {
         let mut spec = self.scenarios[self.name_of(k)].spec(seed_of(self.campaign, k), self.bug);
         spec.add_crashes_at_change(self.order.crashes(k));
         spec
+    }
+
+    fn description(&self, _: &Identity) -> String {
+        format!("a pass needs {}", reports::text::counted(self.needed(), "run"))
+    }
+
+    fn identify(&self, plan: &mut Identity) {
+        plan.demands = Some(self.demands());
+    }
+
+    fn arguments(&self) -> String {
+        // A new index of branches changes the order of the runs, and where they crash a node.
+        let crashes = Vec::from_iter((0..self.runs.len() as u64).map(|k| self.order.crashes(k)));
+        format!("{:?} {crashes:?} {:?}", self.runs, self.demands())
+    }
+
+    fn resume(&self, record: &Record) {
+        if let Some((search, k)) = self.guided(record.k) {
+            search.resume(&Record { k, ..record.clone() });
+        }
+    }
+
+    fn finish(&self) -> io::Result<Option<String>> {
+        let save = |baseline: &String| self.index.lock().unwrap_or_else(PoisonError::into_inner).save(baseline);
+        match self.indexed.as_ref().map(save) {
+            Some(Ok(file)) => eprintln!("note: {} has the branches that these runs have reached", file.display()),
+            Some(Err(error)) => eprintln!("note: the branches that these runs have reached cannot be kept: {error}"),
+            None => {}
+        }
+        self.search.as_ref().map_or(Ok(None), Search::finish)
     }
 
     fn follow_up(
@@ -257,10 +282,10 @@ mod tests {
 
     #[test]
     fn the_set_has_exact_deadlines_and_only_fresh_draws_have_overtime() {
-        let set = Set::new(&Software::default(), Index::default(), 1, None);
-        assert_eq!(set.left_out, 0);
-        assert!((0..set.needed()).all(|k| !set.spec(k).scenario.run.overtime));
-        assert!(set.spec(set.needed()).scenario.run.overtime);
+        let suite = ReleaseSuite::new(&Software::default(), Index::default(), 1, None);
+        assert_eq!(suite.left_out, 0);
+        assert!((0..suite.needed()).all(|k| !suite.spec(k).scenario.run.overtime));
+        assert!(suite.spec(suite.needed()).scenario.run.overtime);
     }
 
     #[test]

@@ -1,8 +1,9 @@
 //! The verdict on the runs of a verification. A failure needs no minimum of evidence, but a pass does.
 
-use crate::engine::{Demands, Identity, Part, Record, Summary};
+use super::demands::{Demands, Part};
+use crate::engine::{Identity, Record, Summary, is_final};
+use checker::Requirement;
 use checker::RequirementKind::{Coverage, Determinism, Runs};
-use checker::{Requirement, exit};
 use reports::changes::Changes;
 use reports::text::counted;
 use reports::verify::{PartReport, Scope, Verification};
@@ -52,7 +53,7 @@ impl Parts {
 
         let verdict = verdict_word(requirements.exit_code());
         let failed = summary.failures.values().map(|failure| failure.count).sum();
-        (PartReport { name, verdict, runs: summary.runs, needed, failed }, runs)
+        (PartReport { name, verdict, runs: summary.runs(), needed, failed }, runs)
     }
 
     fn of_changes(&self, changes: Option<&Changes>) -> Option<Requirement> {
@@ -87,7 +88,7 @@ impl Parts {
         campaign.require(self.demands.is_unchanged.then(|| Coverage.held("same-bytecode", 1)));
 
         // A new failure ends the runs, so what they then lack is no news.
-        if !Self::has_failed(campaign.exit_code()) {
+        if !is_final(campaign.exit_code()) {
             campaign.require(runs.into_iter().chain(summary.requirements_of_plan(plan)));
             if scope == Scope::Build {
                 campaign.require(self.of_changes(changes.as_ref()));
@@ -98,14 +99,9 @@ impl Parts {
         Verification { verdict, build: self.demands.build.clone(), parts, campaign, changes, scope }
     }
 
-    /// Whether no further run can change this exit code into a pass or into an inconclusive verdict.
-    pub fn has_failed(exit_code: u8) -> bool {
-        ![exit::PASS, exit::NOTHING_SELECTED, exit::INCONCLUSIVE].contains(&exit_code)
-    }
-
     fn add_idle_checks(&self, plan: &Identity, summary: &Summary, campaign: &mut CampaignReport) {
         let checks = self.demands.checks.iter().map(String::as_str);
-        let idle: Vec<&str> = checks.filter(|check| !summary.cases.contains_key(*check)).collect();
+        let idle: Vec<&str> = checks.filter(|check| !summary.has_case(check)).collect();
         if plan.kafka.is_empty() {
             campaign.require_cases(&idle);
         } else if !idle.is_empty() {

@@ -1,39 +1,138 @@
 //! `trial hunt`.
 
-use super::explore::execute::{Execution, signal_code};
-use super::explore::keep::LEAST_SHRINK_TIME;
-use super::explore::{jobs_for, publish};
-use super::signals::signals;
-use crate::arguments::{Common, HuntArgs, Progress};
-use crate::commands::{NOTHING_SELECTED, TRY_AGAIN, progress};
-use crate::inputs::real_time_application::{Prepared, healthy, prepare};
+use crate::arguments::values::parse_limit;
+use crate::arguments::{CampaignArgs, Common, SettingArgs, SimulationArgs};
+use crate::inputs::real_time_application::Prepared;
+use crate::inputs::real_time_application::healthy;
 use crate::inputs::selection::selected_bug;
 use crate::inputs::settings::Settings;
-use crate::inputs::{corpus, run_folder, simulated_application};
+use crate::inputs::{corpus, known_failures, real_time_application, simulated_application};
+use checker::Requirements;
+use clap::Args;
 use scenarios_application::real_time::{Command, Destination, Service};
-use scenarios_campaign::engine::shard::{Header, Writer};
-use scenarios_campaign::engine::{Executor, Identity, Named, Plan, Record, Repeated, Summary, seed_of};
+use scenarios_campaign::engine::{Campaign, Named, Plan, out_folder, watch_signals};
 use scenarios_campaign::sources::corpus::{Corpus, Guide};
-use scenarios_campaign::sources::hunt::{Attempt, Draws, Hunter};
+use scenarios_campaign::sources::hunt::{Hunt, Hunter};
 use scenarios_file::Scenario;
-use scenarios_runner::bench::real_time;
+use scenarios_program::{Error, Result};
 use scenarios_spec::{ClientSpec, RunSpec};
-use std::io;
-use std::process::ExitCode;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The default time limit of one run.
+const DEFAULT_RUNS: u64 = 50;
+const MAX_RUNS: u64 = 100_000;
+/// The default time limit of one run in real time.
 const RUN_TIME: Duration = Duration::from_secs(120);
 
-pub(crate) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCode> {
-    let mut hunter = hunter(args, common)?;
-    let plan = Arc::new(plan(&hunter, args));
-    if plan.own_runs() == Some(0) {
-        eprintln!("trial: nothing to run: this shard has no runs");
-        return Err(ExitCode::from(NOTHING_SELECTED));
-    }
+const HELP: &str = "Each run uses a fresh cluster. With --copies, --feed or services, the faults include killing and
+restarting the application. The application may then also exit after a fatal Kafka error, and is
+restarted.
 
+Examples:
+  trial hunt --copies orders:invoices -- python billing.py
+  trial hunt --feed orders --check 'python check.py' -- python sink.py
+  trial hunt --feed orders --system shop.toml
+  trial hunt --feed orders --compose compose.yaml
+  trial hunt --real-time --copies orders:invoices --expect exactly-once -- python billing.py";
+
+#[derive(Args, Debug, Clone)]
+#[command(after_help = HELP, mut_arg("command", |command| command.required_unless_present("services_file")))]
+pub(crate) struct HuntArgs {
+    /// A scenario from `trial scenario list`, or a scenario file. The application replaces the scenario's workloads.
+    /// Default: a healthy cluster.
+    scenario: Option<String>,
+    /// The number of runs with injected faults, across all shards. One fault-free run comes first. Default: 50, or no
+    /// limit with --time.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=MAX_RUNS))]
+    runs: Option<u64>,
+    /// Starts no more runs after this time: `90s`, `10m`. Shrinking the failures may take another fifth of this time,
+    /// or 30s if that is longer.
+    #[arg(long, value_name = "TIME", value_parser = parse_limit)]
+    time: Option<Duration>,
+    /// Runs the application outside the simulation, where it can reach external services. Runs are slower, and no seed
+    /// reproduces them. This is the default on a system that cannot simulate programs.
+    #[arg(long, conflicts_with = "simulated")]
+    real_time: bool,
+    /// The number of reruns with and without the faults of each distinct failure, to confirm that those faults cause
+    /// it.
+    #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=1000))]
+    tries: u64,
+    /// Injects no faults that terminate the application. Exactly-once copying survives such faults only with
+    /// transactions.
+    #[arg(long)]
+    no_kills: bool,
+    /// Keeps the input at consecutive offsets from 0. By default, some runs give it the offsets that a topic has after
+    /// retention, compaction and transactions.
+    #[arg(long)]
+    plain_input: bool,
+    /// Starts no more runs after the first failure.
+    #[arg(long)]
+    fail_fast: bool,
+    /// Guides the search by coverage: saves fault sequences with rare coverage in this folder, and mutates them in
+    /// later runs. The application's `sometimes` assertions count as coverage.
+    #[arg(long, value_name = "DIR")]
+    corpus: Option<PathBuf>,
+    #[command(flatten)]
+    campaign: CampaignArgs,
+    /// Enables a planted bug (see `trial bugs list`). Requires the `cargo museum` build.
+    #[arg(long, value_name = "ID", env = "TRIAL_BUG")]
+    bug: Option<String>,
+    #[command(flatten)]
+    settings: SettingArgs,
+    #[command(flatten)]
+    simulation: SimulationArgs,
+}
+
+impl HuntArgs {
+    /// A flag on the command line that works only in the simulation.
+    fn simulation_flag(&self) -> Option<&'static str> {
+        let SimulationArgs { hosts, programs, .. } = &self.simulation;
+        let own = [
+            ("--simulated", programs.simulated),
+            ("--corpus", self.corpus.is_some()),
+            ("--kafka", self.settings.broker.kafka.is_some()),
+            ("--derive-facts", self.settings.broker.derive_facts),
+        ];
+        crate::arguments::first_given(own).or(hosts.given()).or(programs.file_flag())
+    }
+}
+
+pub(crate) fn hunt(args: &HuntArgs, common: &Common) -> Result<Requirements> {
+    let known_failures = known_failures::accepted(&args.campaign)?;
+    let (mut scenario, clients) = match mode(args.real_time, args.simulation_flag(), sim_guest::probe)? {
+        Mode::Simulated => simulated(args, common)?,
+        Mode::RealTime { because } => {
+            because.iter().for_each(|why| eprintln!("note: the application runs in real time, because {why}"));
+            in_real_time(args, common)?
+        }
+    };
+    // An accepted failure must not hide the rest of its run.
+    scenario.run.fail_fast &= args.campaign.accept.is_none();
+
+    let named = Named { named: scenario.name.clone(), scenario: scenario.clone(), flags: Vec::new() };
+    let faulty_runs = args.runs.or(args.time.is_none().then_some(DEFAULT_RUNS));
+    let plan = Plan {
+        runs: faulty_runs.map(|runs| runs + 1),
+        bug: selected_bug(args.bug.as_deref())?,
+        // The hunt repeats each failing run when it keeps that run.
+        compare: false,
+        ..args.campaign.plan(vec![named])
+    };
+
+    let SimulationArgs { application, programs, .. } = &args.simulation;
+    let mut hunter = Hunter {
+        base: RunSpec { clients, bug: plan.bug, ..RunSpec::new("", scenario, plan.campaign) },
+        dir: out_folder(args.campaign.out.as_deref()).to_owned(),
+        jobs: plan.jobs,
+        may_restart: (application.has_input() || programs.file().is_some()) && !args.no_kills,
+        may_shape_input: !args.plain_input,
+        may_delay_threads: !args.settings.broker.tuning.no_agent,
+        signal: watch_signals(),
+        deadline: Duration::MAX,
+        guide: None,
+        known_failures: known_failures.clone(),
+    };
     if let Some(dir) = &args.corpus {
         corpus::create(dir)?;
         let kept = Corpus::open(Some(dir), &hunter.purpose()).map_err(corpus::invalid)?.without_written();
@@ -41,153 +140,76 @@ pub(crate) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCod
         hunter.guide = Some(Guide::new(kept, &plan).into());
     }
 
-    let identity = Identity { is_hunt: true, ..plan.identity() };
-    let writer = args.shard.map(|_| open_shard(&hunter, &plan, args, common)).transpose()?;
-    let summary = search(&hunter, &plan, writer, args, common).map_err(|why| {
-        eprintln!("trial: {why}");
-        ExitCode::from(TRY_AGAIN)
-    })?;
-    Ok(finish(&hunter, &identity, &summary, args, common))
+    let options = args.campaign.options(args.time, args.fail_fast, known_failures, common);
+    Campaign { plan, source: Arc::new(Hunt::new(hunter, args.tries)), options }.run()
 }
 
-fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
-    let given = &args.application;
-    let (scenario, bug, signal, clients) = if args.programs.simulated {
-        let mut application = simulated_application::application(given, &args.hosts, (&args.programs, &args.command))?;
-        let mut scenario = match &given.scenario {
-            Some(named) => simulated_application::load(named, &application, common)?.scenario,
-            None => Scenario { name: "hunt".to_owned(), ..healthy() },
-        };
-        let named = given.scenario.as_deref().unwrap_or("hunt");
-        simulated_application::adapt(&mut scenario, named, &application, common)?;
-        Settings::read_for(&given.settings, Some(&application))?.apply(named, &mut scenario, None)?;
-        simulated_application::mark_complete(&mut application);
-        let bug = selected_bug(given.bug.as_deref())?;
-        args.out.as_deref().map_or(Ok(()), simulated_application::create_out)?;
-        application.signal = signals();
-        (scenario, bug, application.signal.clone(), ClientSpec::Simulated(application.into()))
-    } else if let Some(flag) = args.hosts.given().or(args.programs.file_flag()) {
-        return Err(crate::commands::refuse(&format!("{flag} needs --simulated")));
-    } else {
-        let Prepared { scenario, bug, service } =
-            prepare(given, args.programs.check.line.as_deref(), common, RUN_TIME, false)?;
-        let command = Some(Command { words: args.command.clone(), prints_to: Destination::Own });
-        (
-            scenario,
-            bug,
-            service.signal.clone(),
-            ClientSpec::RealTime(Service { command, keeps_output: true, ..service }.into()),
-        )
+#[derive(PartialEq, Eq, Debug)]
+enum Mode {
+    Simulated,
+    /// `because` is `None` if the user has asked for real time.
+    RealTime {
+        because: Option<String>,
+    },
+}
+
+/// `flag` works only in the simulation. `probe` finds out whether this system can simulate programs.
+fn mode<E: ToString>(real_time: bool, flag: Option<&str>, probe: impl Fn() -> Result<(), E>) -> Result<Mode> {
+    if real_time {
+        let conflict = flag.map(|flag| Error::Usage(format!("{flag} needs the simulation; remove --real-time")));
+        return conflict.map_or(Ok(Mode::RealTime { because: None }), Err);
+    }
+    match (probe().map_err(|why| why.to_string()), flag) {
+        (Ok(()), _) => Ok(Mode::Simulated),
+        (Err(why), None) => Ok(Mode::RealTime { because: Some(why) }),
+        (Err(why), Some(flag)) => Err(Error::Usage(format!("{why}\nwithout {flag}, the hunt runs in real time"))),
+    }
+}
+
+fn simulated(args: &HuntArgs, common: &Common) -> Result<(Scenario, ClientSpec)> {
+    let mut application = simulated_application::read(&args.simulation)?;
+    let mut scenario = match &args.scenario {
+        Some(named) => simulated_application::load(named, &application, common)?.scenario,
+        None => Scenario { name: "hunt".to_owned(), ..healthy() },
     };
+    let named = args.scenario.as_deref().unwrap_or("hunt");
+    simulated_application::adapt(&mut scenario, named, &application, common)?;
+    Settings::read_for(&args.settings, Some(&application))?.apply(named, &mut scenario, None)?;
 
-    Ok(Hunter {
-        jobs: jobs_for(args.jobs, [&scenario].into_iter()),
-        base: RunSpec { clients, bug, ..RunSpec::new("", scenario, args.campaign) },
-        dir: args.out.clone().unwrap_or("target/trial".into()),
-        may_restart: (given.copies.is_some() || !given.feeding.feed.is_empty() || args.programs.file().is_some())
-            && !args.no_kills,
-        may_shape_input: !args.plain_input,
-        signal,
-        deadline: Duration::MAX,
-        guide: None,
-        may_delay_threads: !given.settings.broker.tuning.no_agent,
-    })
+    simulated_application::mark_complete(&mut application);
+    application.signal = watch_signals();
+    Ok((scenario, ClientSpec::Simulated(application.into())))
 }
 
-fn plan(hunter: &Hunter, args: &HuntArgs) -> Plan {
-    let scenario = hunter.base.scenario.clone();
-    Plan {
-        scenarios: vec![Named { named: scenario.name.clone(), scenario, flags: Vec::new() }],
-        campaign: args.campaign,
-        runs: (args.time.is_none() || args.runs < HuntArgs::MAX_RUNS).then_some(args.runs + 1),
-        shard: args.shard.unwrap_or((0, 1)),
-        jobs: hunter.jobs,
-        bug: hunter.base.bug,
-        compare: false,
-        settings: Vec::new(),
-        seed: None,
-        crash_points: Vec::new(),
-        needs_each: false,
-    }
-}
-
-fn open_shard(hunter: &Hunter, plan: &Plan, args: &HuntArgs, common: &Common) -> Result<Writer, ExitCode> {
-    // Shards belong together only if they draw the same faults for the same command. The path of their Kafka may differ.
-    let (_, arguments) = RunSpec { scenario: Scenario::default(), ..hunter.base.clone() }.command_around_name();
-    let plain = if hunter.may_shape_input { "" } else { " plain" };
-    let mut header = Header::of(plan, &format!("{}{plain} {arguments}", hunter.may_restart))
-        .map_err(|error| crate::commands::refuse(&error.to_string()))?;
-    header.plan.is_hunt = true;
-    super::shards::open(&hunter.dir, &header, &hunter.base.clients, (&args.ci, common), drop)
-}
-
-/// One run without faults, the others if that one passes, and then the reduction of each kind of failure.
-fn search(
-    hunter: &Hunter,
-    plan: &Arc<Plan>,
-    mut writer: Option<Writer>,
-    args: &HuntArgs,
-    common: &Common,
-) -> io::Result<Summary> {
-    let say = |line: String| {
-        if progress(common) != Progress::None {
-            eprintln!("{line}");
-        }
+fn in_real_time(args: &HuntArgs, common: &Common) -> Result<(Scenario, ClientSpec)> {
+    let SimulationArgs { application, programs, command, .. } = &args.simulation;
+    let request = real_time_application::Request {
+        scenario: args.scenario.as_deref(),
+        application,
+        settings: &args.settings,
+        check: programs.check.line.as_deref(),
+        time_limit: RUN_TIME,
+        keeps_workloads: false,
     };
-    let count = plan.own_runs().map_or("runs".to_owned(), |runs| (runs - u64::from(plan.shard.0 == 0)).to_string());
-    say(format!("one run without faults, then {count} with injected faults, {} at a time", plan.jobs));
-
-    let (mut summary, begun) = (Summary::default(), real_time());
-    let Attempt { spec, run } =
-        hunter.attempt(hunter.spec(seed_of(plan.campaign, 0), Vec::new())).map_err(io::Error::other)?;
-    if signal_code(&hunter.signal).is_some() {
-        return Ok(summary);
-    }
-    let draws = Arc::new(Draws::new(hunter.clone(), &run));
-    let mut executor = Executor::new(draws.clone(), Repeated::None, args.hang_after, Some(hunter.dir.clone()));
-    executor.lists_dependencies = writer.is_some();
-    let first = executor.record(0, &spec, run, real_time() - begun);
-    let mut store = |record: &Record| writer.as_mut().map_or(Ok(()), |writer| writer.add(record));
-    store(&first)?;
-    summary.add(&first);
-
-    if !first.is_failure() {
-        let mut execution = Execution::new(plan, executor);
-        (execution.finished, execution.is_in_real_time) = ([0].into(), !args.programs.simulated);
-        if args.fail_fast {
-            execution.has_enough = |summary| summary.violations > 0;
-        }
-        let time = args.time.map(|time| time.saturating_sub(real_time() - begun));
-        execution.run(time, &hunter.signal, common, &mut summary, store)?;
-    }
-
-    // Each failure gets an equal share of the time.
-    let count = u32::try_from(summary.failures.len()).unwrap_or(u32::MAX);
-    for failure in summary.failures.values_mut() {
-        let deadline = args.time.map_or(Duration::MAX, |time| real_time() + LEAST_SHRINK_TIME.max(time / 5) / count);
-        let reduction = draws.reduce(failure, args.tries, deadline, &say);
-        writer.as_mut().map_or(Ok(()), |writer| writer.add_reduction(&reduction))?;
-        reduction.replace(&mut failure.witness, &hunter.dir);
-    }
-    writer.filter(|_| signal_code(&hunter.signal).is_none()).map_or(Ok(()), Writer::finish)?;
-    Ok(summary)
+    let Prepared { scenario, service } = request.prepare(common)?;
+    let command = Some(Command { words: command.clone(), prints_to: Destination::Own });
+    Ok((scenario, ClientSpec::RealTime(Service { command, keeps_output: true, ..service }.into())))
 }
 
-fn finish(hunter: &Hunter, plan: &Identity, summary: &Summary, args: &HuntArgs, common: &Common) -> ExitCode {
-    let folders = summary.failures.iter().map(|(signature, failure)| (signature, hunter.folder(failure.witness.seed)));
-    let folders = folders.filter(|(_, folder)| folder.join(run_folder::PAGE).exists());
-    let folders = folders.map(|(signature, folder)| (signature.clone(), folder.display().to_string())).collect();
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    let signal = signal_code(&hunter.signal);
-    let mut report = summary.report_of(plan, &folders, signal.is_some());
-    if signal.is_none() {
-        report.require(summary.missing_runs(plan, args.time.is_some()));
+    #[test]
+    fn a_hunt_uses_real_time_only_on_request_or_where_it_cannot_simulate() {
+        let able = || Ok::<(), &str>(());
+        let unable = || Err("this is macOS");
+        assert_eq!(mode(false, None, able).unwrap(), Mode::Simulated);
+        assert_eq!(mode(true, None, able).unwrap(), Mode::RealTime { because: None });
+        assert_eq!(mode(false, None, unable).unwrap(), Mode::RealTime { because: Some("this is macOS".to_owned()) });
+
+        let insisted = mode(false, Some("--simulated"), unable);
+        assert!(matches!(insisted, Err(Error::Usage(why)) if why.starts_with("this is macOS")));
+        assert!(matches!(mode(true, Some("--tls"), able), Err(Error::Usage(why)) if why.contains("--real-time")));
     }
-    let unsaved = corpus::report(hunter.guide.as_deref().map(Guide::finish).transpose(), &mut report);
-    publish::print(&report, summary.json_of(plan, &folders, signal.is_some()), common.format);
-    // Shards can share their folder.
-    let title = if let (shard, of @ 2..) = plan.shard { format!("shard {shard} of {of}") } else { "hunt".to_owned() };
-    publish::save_page(&hunter.dir, &title, &reports::campaign_page("hunt", &report), common);
-
-    publish::exit_code(&report, signal.or(unsaved))
 }

@@ -4,7 +4,5 @@ pub(crate) mod explore;
 pub(crate) mod hunt;
 pub(crate) mod merge;
 pub(crate) mod mutants;
-mod shards;
-pub(crate) mod signals;
 pub(crate) mod test_fixes;
 pub(crate) mod verify;

@@ -1,13 +1,30 @@
 //! `trial learn`.
 
-use crate::arguments::{Common, Format, LearnArgs, Progress};
-use crate::commands::{color, progress};
-use crate::lessons::{self, Finished, Lesson, lesson};
+use crate::arguments::{Common, Format, Progress};
+use crate::lessons;
+use crate::lessons::{Finished, Lesson, lesson};
+use clap::Args;
 use reports::terminal;
 use reports::text::labeled;
-use std::io::{BufRead, IsTerminal, Read, Write};
-use std::path::Path;
-use std::process::ExitCode;
+use scenarios_program::{Error, Result};
+use std::io::{BufRead, ErrorKind, IsTerminal, Read, Write};
+use std::path::{Path, PathBuf};
+
+#[derive(Args, Debug, Clone)]
+pub(crate) struct LearnArgs {
+    /// The number of the lesson to take. Omit the number to list all lessons.
+    number: Option<usize>,
+    /// Runs all lessons and writes them to this folder as a static site. Open index.html to start.
+    #[arg(long, value_name = "DIR", conflicts_with = "number")]
+    out: Option<PathBuf>,
+    /// Opens the playground, a cluster that you can break in the browser. With a lesson number, uses that lesson's
+    /// cluster. Press Ctrl+C to stop.
+    #[arg(long, conflicts_with = "out")]
+    play: bool,
+    /// The URL of a published playground, used for the "Try it yourself" links.
+    #[arg(long, value_name = "URL", requires = "out")]
+    playground: Option<String>,
+}
 
 /// Where the pages are written.
 const FOLDER: &str = "target/trial/lessons";
@@ -15,24 +32,25 @@ const INDEX: &str = "index.html";
 /// All pages of lessons have this near their start.
 const GENERATOR: &str = "<meta name=\"generator\" content=\"trial learn\">";
 
-pub(crate) fn learn(args: &LearnArgs, common: &Common) -> ExitCode {
+pub(crate) fn learn(args: &LearnArgs, common: &Common) -> Result<()> {
     if common.format != Format::Text {
-        eprintln!("trial: lessons have only the format text");
-        return ExitCode::from(crate::commands::USAGE);
+        return Err(Error::usage("lessons have only the format text"));
     }
     if let Some(folder) = &args.out {
-        return saved(folder, &folder.join(INDEX), write_site(folder, args.playground.as_deref(), progress(common)));
+        return saved(folder, &folder.join(INDEX), write_site(folder, args.playground.as_deref(), common.progress()));
     }
     let Some(number) = args.number else {
         if args.play {
             return super::playground::serve(None);
         }
         list();
-        return ExitCode::SUCCESS;
+        return Ok(());
     };
     let Some(lesson) = lesson(number) else {
-        eprintln!("trial: there are lessons 1 to {}; `trial learn` lists them", lessons::COUNT);
-        return ExitCode::from(crate::commands::NOTHING_SELECTED);
+        return Err(Error::NothingSelected(format!(
+            "there are lessons 1 to {}; `trial learn` lists them",
+            lessons::COUNT
+        )));
     };
     if args.play {
         return super::playground::serve(Some(&lesson));
@@ -45,7 +63,7 @@ pub(crate) fn learn(args: &LearnArgs, common: &Common) -> ExitCode {
     }
     outln!("");
     let chosen = ask(lesson.choices.len());
-    let show = progress(common);
+    let show = common.progress();
     let runs = lesson.run(|value| {
         if show != Progress::None {
             eprintln!("Running the cluster with {} = {value} ...", lesson.setting.name);
@@ -54,7 +72,7 @@ pub(crate) fn learn(args: &LearnArgs, common: &Common) -> ExitCode {
     let lesson = lesson.with_figures(&runs);
     answer(&lesson, &runs, chosen);
     if let Some(run) = runs.iter().find(|run| run.is_asked) {
-        outln!("What happened\n{}", terminal::story(&run.report, color(common)));
+        outln!("What happened\n{}", terminal::story(&run.report, common.is_colored()));
     }
     outln!("The same with another setting");
     let width = runs.iter().map(|run| run.value.chars().count()).max().unwrap_or_default();
@@ -120,7 +138,7 @@ fn answer(lesson: &Lesson, runs: &[Finished], chosen: Option<usize>) {
     outln!("{}\n", hanging(&format!("{word}: {}. ", letter(right)), &lesson.choices[right].why));
 }
 
-fn save(lesson: &Lesson, number: usize, runs: &[Finished]) -> ExitCode {
+fn save(lesson: &Lesson, number: usize, runs: &[Finished]) -> Result<()> {
     let path = Path::new(FOLDER).join(format!("{number}.html"));
     let written = lesson.page(runs).and_then(|page| {
         std::fs::create_dir_all(FOLDER)?;
@@ -134,9 +152,10 @@ fn write_site(folder: &Path, playground: Option<&str>, show: Progress) -> std::i
     let all: Vec<Lesson> = (1..).map_while(lesson).collect();
     let names = (1..=all.len()).map(|number| format!("{number}.html")).chain([INDEX.to_owned()]);
     if let Some(name) = names.into_iter().find(|name| is_foreign(&folder.join(name))) {
-        return Err(std::io::Error::other(format!(
-            "{name} exists, and is not a page of the lessons; choose another folder"
-        )));
+        return Err(std::io::Error::new(
+            ErrorKind::AlreadyExists,
+            format!("{name} exists, and is not a page of the lessons; choose another folder"),
+        ));
     }
     std::fs::create_dir_all(folder)?;
     for (number, lesson) in (1..).zip(&all) {
@@ -154,15 +173,11 @@ fn is_foreign(path: &Path) -> bool {
     path.exists() && !(path.is_file() && std::fs::File::open(path).and_then(read).is_ok() && start.contains(GENERATOR))
 }
 
-fn saved(target: &Path, page: &Path, written: std::io::Result<()>) -> ExitCode {
-    match written {
-        Ok(()) => {
-            outln!("Look at the runs  {}", page.display());
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            eprintln!("trial: {}: {error}", target.display());
-            ExitCode::FAILURE
-        }
-    }
+fn saved(target: &Path, page: &Path, written: std::io::Result<()>) -> Result<()> {
+    written.map_err(|error| match error.kind() {
+        ErrorKind::AlreadyExists => Error::Usage(format!("{}: {error}", target.display())),
+        _ => Error::cannot_write(target, error),
+    })?;
+    outln!("Look at the runs  {}", page.display());
+    Ok(())
 }

@@ -1,10 +1,12 @@
 //! `trial learn --play`, and the hidden commands behind it.
 
-use crate::lessons::{self, Lesson, lesson};
+use crate::lessons;
+use crate::lessons::{Lesson, lesson};
 use scenarios_application::real_time::serve_playground;
-use std::io::{self, IsTerminal, Write};
+use scenarios_program::{Error, Result};
+use std::io;
+use std::io::{IsTerminal, Write};
 use std::path::Path;
-use std::process::ExitCode;
 
 /// They are included here, so that a change of the page does not compile the WebAssembly again.
 const SCRIPTS: [&str; 12] = [
@@ -33,30 +35,30 @@ fn files(engine: &str, lessons: Option<&str>) -> Vec<(&'static str, String)> {
     ]
 }
 
-fn exit_code(result: io::Result<()>) -> ExitCode {
-    let Err(error) = result else { return ExitCode::SUCCESS };
-    eprintln!("trial: {error}");
-    ExitCode::FAILURE
+pub(crate) fn serve(lesson: Option<&Lesson>) -> Result<()> {
+    lesson
+        .map(Lesson::fragment)
+        .transpose()
+        .and_then(|fragment| {
+            let ready = |folder: String| {
+                let page = folder + fragment.as_deref().unwrap_or_default();
+                outln!("The playground is at {page}\nCtrl+C ends it.");
+                if io::stdout().is_terminal() {
+                    crate::commands::runs::serve::open(page);
+                }
+            };
+            serve_playground(files("server", Some("lessons/index.html")), &ready).map_err(io::Error::other)
+        })
+        .map_err(Error::machine)
 }
 
-pub(crate) fn serve(lesson: Option<&Lesson>) -> ExitCode {
-    exit_code(lesson.map(Lesson::fragment).transpose().and_then(|fragment| {
-        let ready = |folder: String| {
-            let page = folder + fragment.as_deref().unwrap_or_default();
-            outln!("The playground is at {page}\nCtrl+C ends it.");
-            if io::stdout().is_terminal() {
-                crate::commands::runs::serve::open(page);
-            }
-        };
-        serve_playground(files("server", Some("lessons/index.html")), &ready).map_err(io::Error::other)
-    }))
+pub(crate) fn run() -> Result<()> {
+    io::read_to_string(io::stdin())
+        .map(|request| outln!("{}", scenarios_playground::play(&request)))
+        .map_err(Error::machine)
 }
 
-pub(crate) fn run() -> ExitCode {
-    exit_code(io::read_to_string(io::stdin()).map(|request| outln!("{}", scenarios_playground::play(&request))))
-}
-
-pub(crate) fn lesson_page() -> ExitCode {
+pub(crate) fn lesson_page() -> Result<()> {
     let page = |name: String| match name.strip_suffix(".html") {
         Some("index") => Ok(lessons::index_page()),
         number => match number.and_then(|number| lesson(number.parse().ok()?)) {
@@ -64,14 +66,16 @@ pub(crate) fn lesson_page() -> ExitCode {
             None => Ok(String::new()),
         },
     };
-    exit_code(io::read_to_string(io::stdin()).and_then(page).map(|page| out!("{page}")))
+    io::read_to_string(io::stdin()).and_then(page).map(|page| out!("{page}")).map_err(Error::machine)
 }
 
 /// Replaces an earlier playground, but no other site.
-pub(crate) fn write_files(folder: &Path, lessons: Option<&str>) -> ExitCode {
+pub(crate) fn write_files(folder: &Path, lessons: Option<&str>) -> Result<()> {
     if folder.join("index.html").exists() && !folder.join("playground.js").exists() {
-        return crate::commands::refuse(&format!("{} has another index.html; choose another folder", folder.display()));
+        return Err(Error::Usage(format!("{} has another index.html; choose another folder", folder.display())));
     }
     let write = |(name, text)| std::fs::write(folder.join(name), text);
-    exit_code(std::fs::create_dir_all(folder).and_then(|()| files("worker", lessons).into_iter().try_for_each(write)))
+    std::fs::create_dir_all(folder)
+        .and_then(|()| files("worker", lessons).into_iter().try_for_each(write))
+        .map_err(Error::machine)
 }

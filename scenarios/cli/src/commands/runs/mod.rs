@@ -1,5 +1,7 @@
 //! The commands that do one run, or that work on its folder.
 
+pub(crate) mod diff;
+pub(crate) mod export;
 pub(crate) mod pack;
 pub(crate) mod replay;
 pub(crate) mod report;

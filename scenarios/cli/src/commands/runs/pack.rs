@@ -1,29 +1,48 @@
 //! `trial pack`.
 
-use crate::arguments::{Common, Format, PackArgs};
-use crate::commands::{STALE, refuse};
+use crate::arguments::{Common, Format};
 use crate::inputs::run_folder::{RESULTS, Recorded, SCENARIO, folder_of, invalid, read_bytes, read_record};
 use crate::inputs::simulated_application;
 use broker_types::OneLine;
 use broker_types::lean::LeanMap;
+use clap::Args;
 use reports::guests::listed;
 use reports::text::{counted, number};
 use scenarios_application::RECORDING;
 use scenarios_application::simulated::COMMAND_OPTIONS;
 use scenarios_host::machine::bundle::Writer;
-use scenarios_host::machine::origin::{self, Tracked};
-use scenarios_host::machine::{MACHINE, Place, Places, Record, Restored, Text, WITHHELD, secrets, variables};
+use scenarios_host::machine::origin::Tracked;
+use scenarios_host::machine::{MACHINE, Place, Places, Record, Restored, Text, WITHHELD, origin, secrets, variables};
 use scenarios_program::guard::Guard;
 use scenarios_program::secrets::known;
 use scenarios_program::shell::quote;
-use scenarios_spec::folder::{CHECKPOINTS, SPEC};
+use scenarios_program::{Error, Result};
+use scenarios_spec::folder::CHECKPOINTS;
 use scenarios_spec::stored::SPEC;
 use serde::Serialize;
 use std::ffi::OsStr;
-use std::io::{self, Write};
+use std::io;
+use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::Arc;
+
+#[derive(Args, Debug, Clone)]
+pub(crate) struct PackArgs {
+    /// The folder of a run that used an application, --system or Apache Kafka.
+    run: PathBuf,
+    /// The tar archive to create. The file is readable only by you.
+    #[arg(long, value_name = "FILE")]
+    out: PathBuf,
+    /// Excludes files that are neither installed nor tracked by git.
+    #[arg(long)]
+    only_tracked: bool,
+    /// Includes a file that would otherwise be excluded. Can be repeated.
+    #[arg(long = "with-file", value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Includes the current value of this environment variable. Can be repeated.
+    #[arg(long = "with-variable", value_name = "NAME")]
+    variables: Vec<String>,
+}
 
 const UNTRACKED: &str = "it is neither installed nor tracked by git";
 
@@ -45,15 +64,15 @@ struct Packed {
     replay: String,
 }
 
-pub(crate) fn pack(args: &PackArgs, common: &Common) -> Result<(), ExitCode> {
+pub(crate) fn pack(args: &PackArgs, common: &Common) -> Result<()> {
     let folder = &*folder_of(&args.run);
     let recorded = Recorded::load(folder)?;
     if !folder.join(MACHINE).exists() {
         let why = "its run had no simulated command and no Apache Kafka, or an older build wrote it";
-        return Err(refuse(&format!("{} has no {MACHINE}, so there is nothing to pack: {why}", folder.display())));
+        return Err(Error::Usage(format!("{} has no {MACHINE}, so there is nothing to pack: {why}", folder.display())));
     }
     if args.out.symlink_metadata().is_ok() {
-        return Err(refuse(&format!("{} already exists; choose a new name", args.out.display())));
+        return Err(Error::Usage(format!("{} already exists; choose a new name", args.out.display())));
     }
     let mut record = read_record(folder)?;
     if record.files.is_cut {
@@ -101,13 +120,14 @@ pub(crate) fn pack(args: &PackArgs, common: &Common) -> Result<(), ExitCode> {
     Ok(())
 }
 
-fn add_variables(record: &mut Record, names: &[String], places: &Places) -> Result<(), ExitCode> {
+fn add_variables(record: &mut Record, names: &[String], places: &Places) -> Result<()> {
     let own = LeanMap::from_iter(simulated_application::environment());
     for name in names {
         let variable = record.variables.get_mut(OsStr::new(name));
-        let variable = variable.ok_or_else(|| refuse(&format!("--with-variable: the run had no variable {name}")))?;
+        let variable =
+            variable.ok_or_else(|| Error::Usage(format!("--with-variable: the run had no variable {name}")))?;
         let value = own.get(OsStr::new(name)).and_then(|value| variable.recognize(value, places)).map(Text);
-        let wrong = || refuse(&format!("--with-variable: set {name} to the value that it had in the run"));
+        let wrong = || Error::Usage(format!("--with-variable: set {name} to the value that it had in the run"));
         variable.value = Some(variable.value.take().or(value).ok_or_else(wrong)?);
     }
     Ok(())
@@ -123,7 +143,7 @@ fn resolved(path: &Path) -> PathBuf {
 }
 
 /// Decides about each file that the run has read. Returns the paths of those that are left out, as guests saw them.
-fn choose<'a>(args: &PackArgs, sources: &'a [Restored; 2], packed: &mut Packed) -> Result<Vec<&'a Path>, ExitCode> {
+fn choose<'a>(args: &PackArgs, sources: &'a [Restored; 2], packed: &mut Packed) -> Result<Vec<&'a Path>> {
     let named: Vec<PathBuf> = args.files.iter().map(|path| resolved(path)).collect();
     let mut tracked = Tracked::default();
     let mut changed = Vec::new();
@@ -153,19 +173,17 @@ fn choose<'a>(args: &PackArgs, sources: &'a [Restored; 2], packed: &mut Packed) 
 
     if let Some(list) = listed("files that have changed since the run, are missing, or have more than 1 GiB", &changed)
     {
-        eprintln!("trial: no bundle was written, because of {}", OneLine(&list));
-        return Err(ExitCode::from(STALE));
+        return Err(Error::Stale(format!("no bundle was written, because of {}", OneLine(&list))));
     }
     if let Some(unread) = named.iter().find(|path| !packed.files.contains_key(&*path.to_string_lossy())) {
-        return Err(refuse(&format!("--with-file: the run did not read {}", unread.display())));
+        return Err(Error::Usage(format!("--with-file: the run did not read {}", unread.display())));
     }
     Ok(left_out)
 }
 
 /// The results without the hashes of some files, and without the secrets that an older build has left in them.
-fn filtered_results(bytes: &[u8], left_out: &[&Path]) -> serde_json::Result<Vec<u8>> {
-    let mut results: serde_json::Value =
-        serde_json::from_str(String::from_utf8_lossy(bytes).trim_start_matches('\u{feff}'))?;
+fn filtered_results(bytes: &[u8], left_out: &[&Path]) -> io::Result<Vec<u8>> {
+    let mut results: serde_json::Value = serde_json::from_str(&user_text::decode(bytes).map_err(io::Error::other)?)?;
     if let Some(files) = results.pointer_mut("/guests/inputs/files").and_then(|files| files.as_object_mut()) {
         files.extend(left_out.iter().map(|path| (path.display().to_string(), WITHHELD.into())));
     }
@@ -173,7 +191,7 @@ fn filtered_results(bytes: &[u8], left_out: &[&Path]) -> serde_json::Result<Vec<
 }
 
 /// The archive gets its name only when it is complete.
-fn write(args: &PackArgs, folder: &Path, sources: &[Restored; 2]) -> Result<Packed, ExitCode> {
+fn write(args: &PackArgs, folder: &Path, sources: &[Restored; 2]) -> Result<Packed> {
     let mut packed = Packed { schema: "kafka-trial/pack/v1", ..Packed::default() };
     let left_out = choose(args, sources, &mut packed)?;
     let mut record = Record::clone(&sources[0].record);
@@ -181,7 +199,7 @@ fn write(args: &PackArgs, folder: &Path, sources: &[Restored; 2]) -> Result<Pack
         record.files.withhold(path);
     }
 
-    let failed = |error: io::Error| refuse(&format!("cannot write {}: {error}", args.out.display()));
+    let failed = |error: io::Error| Error::Usage(format!("cannot write {}: {error}", args.out.display()));
     let file = tempfile::NamedTempFile::new_in(args.out.with_file_name(".")).map_err(failed)?;
     let _guard = Guard::of_path(file.path());
     let mut writer = Writer::new(file.as_file(), &record).map_err(failed)?;
@@ -193,7 +211,7 @@ fn write(args: &PackArgs, folder: &Path, sources: &[Restored; 2]) -> Result<Pack
         } else if path.exists() {
             let mut bytes = read_bytes(folder.into(), name)?;
             if name == RESULTS {
-                bytes = filtered_results(&bytes, &left_out).map_err(|error| failed(error.into()))?;
+                bytes = filtered_results(&bytes, &left_out).map_err(failed)?;
             }
             writer.add_of_run(name, &bytes).map_err(failed)?;
             packed.files_with_secrets.extend(known().are_in(&bytes).then(|| path.display().to_string()));
@@ -202,7 +220,8 @@ fn write(args: &PackArgs, folder: &Path, sources: &[Restored; 2]) -> Result<Pack
     }
 
     for path in record.files.read().filter(|path| !left_out.contains(path)) {
-        let (bytes, _) = find(sources, path).ok_or_else(|| refuse(&format!("{} has just changed", path.display())))?;
+        let (bytes, _) =
+            find(sources, path).ok_or_else(|| Error::Usage(format!("{} has just changed", path.display())))?;
         writer.add_of_guests(path, &bytes).map_err(failed)?;
     }
     packed.bytes = writer.finish().map_err(failed)?;

@@ -1,24 +1,74 @@
 //! `trial run`.
 
-use crate::arguments::{Common, Format, Progress, RunArgs};
-use crate::commands::{color, progress};
+use crate::arguments::values::parse_log_filter;
+use crate::arguments::values::{parse_seed, parse_time};
+use crate::arguments::{Common, Format, Progress, SettingArgs, SimulationArgs};
+use crate::commands::learning::explain::unmet_requirements::unproven;
 use crate::inputs::selection::{load_scenario, selected_bug};
 use crate::inputs::settings::Settings;
 use crate::inputs::{run_folder, simulated_application};
-use checker::Verdict;
+use checker::{Requirements, Verdict};
+use clap::Args;
 use reports::RunReport;
 use reports::text::{number, seconds};
-use scenarios_campaign::engine::{Done, Ending, Summary};
+use scenarios_application::Finished;
+use scenarios_campaign::engine::{FixTest, publish_run};
 use scenarios_campaign::sources::swarm;
 use scenarios_program::shell::{program, quote_path};
+use scenarios_program::{Error, Result};
 use scenarios_runner::phases::{Options, Phase, Status};
 use scenarios_spec::RunSpec;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{ExitCode, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+
+#[derive(Args, Debug, Clone)]
+pub(crate) struct RunArgs {
+    /// A scenario from `trial scenario list`, a scenario file, or `swarm` to generate a scenario from the seed.
+    scenario: String,
+    /// The seed that determines all timing and randomness. Accepts a decimal number, 16 hex digits, or 0x and hex
+    /// digits. Default: the scenario's seed, or a random seed.
+    #[arg(long, value_parser = parse_seed, env = "TRIAL_SEED")]
+    seed: Option<u64>,
+    /// Stops clients and faults at this simulated time: `500ms`, `12s`.
+    #[arg(long, value_name = "TIME", value_parser = parse_time, env = "TRIAL_UNTIL")]
+    until: Option<Duration>,
+    /// Enables a planted bug (see `trial bugs list`). Requires the `cargo museum` build.
+    #[arg(long, value_name = "ID", env = "TRIAL_BUG")]
+    bug: Option<String>,
+    /// Writes the logs of all nodes to `all.log` in the run's folder, with simulated times: `info`, `debug`, `broker_core=trace`, ...
+    #[arg(long, value_name = "FILTER", value_parser = parse_log_filter, env = "TRIAL_LOG")]
+    log: Option<String>,
+    /// A new folder for the run's files. Default: target/trial/<scenario>-<seed>/, which is overwritten.
+    #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
+    out: Option<PathBuf>,
+    /// Opens the report in a browser. Prints the report's path if no browser is found.
+    #[arg(long, env = "TRIAL_OPEN")]
+    open: bool,
+    #[command(flatten)]
+    settings: SettingArgs,
+    /// Checks a client history reconstructed from network traffic, as `serve` does, instead of the history that the
+    /// workloads record.
+    #[arg(long)]
+    from_wire: bool,
+    /// Injects a power loss at the Nth crash point, counted from 1, to reproduce a run of `explore --crash-points`.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    crash_point: Option<u32>,
+    /// Writes no files. For runs whose result another process reads.
+    #[arg(long, hide = true, conflicts_with_all = ["out", "log", "open"])]
+    no_files: bool,
+    /// Writes the checkpoints of the trace to this file, to compare two runs.
+    #[arg(long, value_name = "FILE", hide = true)]
+    checkpoints: Option<PathBuf>,
+    /// Writes the events of the trace to this file, one per line, to see where two runs start to differ.
+    #[arg(long, value_name = "FILE", hide = true)]
+    events: Option<PathBuf>,
+    #[command(flatten)]
+    simulation: SimulationArgs,
+}
 
 pub(crate) fn random_seed() -> u64 {
     use std::hash::{BuildHasher, Hasher};
@@ -33,7 +83,7 @@ pub(crate) fn load_or_draw(
     seed: Option<u64>,
     settings: &Settings,
     colored: bool,
-) -> Result<scenarios_file::Loaded, ExitCode> {
+) -> Result<scenarios_file::Loaded> {
     if crate::inputs::settings::is_swarm(named) {
         let kept = settings.kept_by_swarm()?.cloned().unwrap_or_default();
         return Ok(swarm::load(swarm::draw_for(&settings.software, &kept, seed.unwrap_or_else(random_seed))));
@@ -41,19 +91,17 @@ pub(crate) fn load_or_draw(
     load_scenario(named, colored)
 }
 
-pub(crate) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode> {
-    let application = simulated_application::optional(&args.guests)?.map(Arc::new);
+pub(crate) fn run(args: &RunArgs, common: &Common) -> Result<Requirements> {
+    let application = simulated_application::optional(&args.simulation)?.map(Arc::new);
     let settings = Settings::read_for(&args.settings, application.as_deref())?;
     if settings.software.apache.is_some() && (args.bug.is_some() || args.log.is_some()) {
-        return Err(crate::commands::refuse(
-            "--bug and --log apply only to our broker; kafka.log has the logs of Apache Kafka",
-        ));
+        return Err(Error::usage("--bug and --log apply only to our broker; kafka.log has the logs of Apache Kafka"));
     }
     let mut loaded = match &application {
-        Some(_) if args.until.is_some() => return Err(crate::commands::refuse("--until does not apply to a command")),
-        Some(_) if args.from_wire => return Err(crate::commands::refuse("--from-wire does not apply to a command")),
+        Some(_) if args.until.is_some() => return Err(Error::usage("--until does not apply to a command")),
+        Some(_) if args.from_wire => return Err(Error::usage("--from-wire does not apply to a command")),
         Some(application) => simulated_application::scenario(&args.scenario, application, common)?,
-        None => load_or_draw(&args.scenario, args.seed, &settings, color(common))?,
+        None => load_or_draw(&args.scenario, args.seed, &settings, common.is_colored())?,
     };
 
     let seed = args.seed.or(loaded.scenario.run.seed).unwrap_or_else(random_seed);
@@ -93,48 +141,50 @@ pub(crate) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
     };
     let begun = scenarios_runner::bench::real_time();
     let longest = application.as_ref().map_or(scenario.run.duration.0, |application| application.options.time_limit);
-    let mut finished = with_status(progress(common), &options.status, longest, || spec.run(&options));
+    let mut finished = with_status(common.progress(), &options.status, longest, || spec.run(&options));
 
-    publish(&finished.report, common, (!args.no_files).then_some(&out), scenarios_runner::bench::real_time() - begun);
-    if let Some(file) = &args.checkpoints
-        && let Err(error) =
-            std::fs::write(file, scenarios_campaign::engine::determinism::checkpoints_text(&finished.checkpoints))
+    let took = scenarios_runner::bench::real_time() - begun;
+    let mut errors = Vec::from_iter(publish(&finished.report, common, (!args.no_files).then_some(&*out), took).err());
+    errors.extend(options.status.take_write_errors().into_iter().map(Error::Machine));
+    if let Some(file) = &args.checkpoints {
+        let written = std::fs::write(file, scenarios_spec::folder::checkpoints_text(&finished.checkpoints));
+        errors.extend(written.err().map(|error| Error::cannot_write(file, error)));
+    }
+
+    if !args.no_files {
+        match spec.save(&mut finished, &out) {
+            Ok(()) if common.quiet || common.format != Format::Text => {}
+            Ok(()) => print_next_steps(&spec, &loaded.text, &finished, &out),
+            Err(error) => errors.push(Error::cannot_write(&out, error)),
+        }
+        let page = out.join(run_folder::PAGE);
+        if args.open && page.exists() && !open_in_browser(&page) {
+            eprintln!("note: found no browser; open {} yourself", page.display());
+        }
+    }
+    Error::if_any(errors).map(|()| finished.report.requirements())
+}
+
+/// Names the files in `out`, and the commands that a reader may want next. `text` is the file of the scenario.
+fn print_next_steps(spec: &RunSpec, text: &str, Finished { report, log, .. }: &Finished, out: &Path) {
+    outln!("Look closer  {}", out.join(run_folder::PAGE).display());
+    if !log.is_empty() {
+        outln!("Its output   {}", out.join(run_folder::LOG).display());
+    }
+    if report.timeline.kafka.is_some() {
+        outln!("Kafka's log  {}", out.join(run_folder::KAFKA_LOG).display());
+    }
+    if report.exit_code() == checker::exit::VIOLATED
+        && let Some(test) = FixTest::of(spec)
     {
-        eprintln!("trial: {}: {error}", file.display());
+        outln!("Test a fix   {}", test.line(0, 0));
     }
-    if args.no_files {
-    } else if let Err(error) = spec.save(&mut finished, &out) {
-        eprintln!("trial: {}: {error}", out.display());
-    } else {
-        let (page, report) = (out.join(run_folder::PAGE), &finished.report);
-        if !common.quiet && common.format == Format::Text {
-            outln!("Look closer  {}", page.display());
-            if !finished.log.is_empty() {
-                outln!("Its output   {}", out.join(run_folder::LOG).display());
-            }
-            if report.timeline.kafka.is_some() {
-                outln!("Kafka's log  {}", out.join(run_folder::KAFKA_LOG).display());
-            }
-            if report.exit_code() == crate::commands::VIOLATED
-                && let Some(test) = scenarios_campaign::engine::results::fix_test::FixTest::of(&spec)
-            {
-                outln!("Test a fix   {}", test.line(0, 0));
-            }
-            if report.account().entries.iter().flat_map(|entry| &entry.causes).any(|cause| !cause.cures.is_empty()) {
-                outln!("Try fixes    {} explain {} --cures{}", program(), quote_path(&out), typed_again(&spec));
-            }
-            if report.verdict == Verdict::Inconclusive
-                && !crate::commands::learning::explain::unmet_requirements::unproven(scenario, &loaded.text, report)
-                    .is_empty()
-            {
-                outln!("What to change  {} explain {}", program(), quote_path(&out));
-            }
-        }
-        if args.open && !open_in_browser(&page) {
-            eprintln!("trial: found no browser; open {} yourself", page.display());
-        }
+    if report.account().entries.iter().flat_map(|entry| &entry.causes).any(|cause| !cause.cures.is_empty()) {
+        outln!("Try fixes    {} explain {} --cures{}", program(), quote_path(out), typed_again(spec));
     }
-    Ok(ExitCode::from(finished.report.exit_code()))
+    if report.verdict == Verdict::Inconclusive && !unproven(&spec.scenario, text, report).is_empty() {
+        outln!("What to change  {} explain {}", program(), quote_path(out));
+    }
 }
 
 /// The arguments that no command reads from a run's folder: the choice of Apache Kafka, and the application.
@@ -151,28 +201,19 @@ fn typed_again(spec: &RunSpec) -> String {
 }
 
 /// Prints a new run. For CI servers, it is a campaign of one run.
-pub(crate) fn publish(report: &RunReport, common: &Common, folder: Option<&PathBuf>, took: Duration) {
-    if !matches!(common.format, Format::Junit | Format::Github) {
-        return print(report, common, color(common));
+pub(super) fn publish(report: &RunReport, common: &Common, folder: Option<&Path>, took: Duration) -> Result<()> {
+    if matches!(common.format, Format::Junit | Format::Github) {
+        return publish_run(report, folder, took, common.format);
     }
-    let (scenario, command, ending) =
-        (report.scenario.clone(), report.reproduce.clone(), Ending::Judged(Box::new(report.clone())));
-    let (done, mut summary) =
-        (Done { k: 0, scenario, seed: report.seed, ending, compared: None, command, took }, Summary::default());
-    summary.take(&done);
-    let folders = folder.map(|folder| (done.signature(), folder.display().to_string())).into_iter().collect();
-    crate::commands::campaigns::explore::publish::print(
-        &summary.report(&folders, false),
-        serde_json::Value::Null,
-        common.format,
-    );
+    print(report, common);
+    Ok(())
 }
 
-pub(crate) fn print(report: &RunReport, common: &Common, colored: bool) {
+pub(crate) fn print(report: &RunReport, common: &Common) {
     match common.format {
         Format::Json => outln!("{:#}", reports::run_json(report)),
         _ => {
-            let text = reports::terminal::render(report, colored, common.verbose);
+            let text = reports::terminal::render(report, common.is_colored(), common.verbose);
             if common.quiet {
                 outln!("{}", text.lines().next().unwrap_or_default());
             } else {
@@ -187,11 +228,10 @@ fn default_dir(name: &str, seed: u64) -> PathBuf {
 }
 
 /// The folder for the run's files. The default one is replaced; one given by `--out` must not exist.
-pub(crate) fn new_folder(out: Option<&Path>, name: &str, seed: u64) -> Result<PathBuf, ExitCode> {
+pub(crate) fn new_folder(out: Option<&Path>, name: &str, seed: u64) -> Result<PathBuf> {
     match out {
         Some(dir) if dir.exists() => {
-            eprintln!("trial: {} already exists; choose a new folder or omit --out", dir.display());
-            Err(ExitCode::from(crate::commands::USAGE))
+            Err(Error::Usage(format!("{} already exists; choose a new folder or omit --out", dir.display())))
         }
         Some(dir) => Ok(dir.to_owned()),
         None => {

@@ -1,18 +1,28 @@
 //! `trial bench`.
 
-use crate::arguments::{BenchArgs, Common, Format};
+use crate::arguments::{Common, Format};
 use broker_types::lean::LeanMap;
+use clap::Args;
 use scenarios_runner::bench::{Figures, beside_idle_partitions, measure};
 use serde_json::json;
 use std::io::Write;
-use std::process::ExitCode;
+
+#[derive(Args, Debug, Clone)]
+pub(crate) struct BenchArgs {
+    /// The number of measurements. The median is printed.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
+    repeat: u32,
+    /// Also measures how much acks=all throughput remains with this many idle partitions.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=20_000))]
+    idle_partitions: Option<u16>,
+}
 
 fn median(mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     values[values.len() / 2]
 }
 
-pub(crate) fn bench(args: &BenchArgs, common: &Common) -> ExitCode {
+pub(crate) fn bench(args: &BenchArgs, common: &Common) {
     let mut all: Vec<Figures> = Vec::new();
     for turn in 1..=args.repeat {
         if !common.quiet {
@@ -92,5 +102,4 @@ pub(crate) fn bench(args: &BenchArgs, common: &Common) -> ExitCode {
             );
         }
     }
-    ExitCode::SUCCESS
 }

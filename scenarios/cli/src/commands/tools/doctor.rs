@@ -1,21 +1,38 @@
 //! `trial doctor`.
 
-use crate::arguments::{Common, DoctorArgs, Format};
-use crate::commands::campaigns::explore::{jobs, select};
+use crate::arguments::{Common, Format};
+use crate::commands::campaigns::explore::select;
+use crate::inputs::jobs::jobs;
 use checker::RequirementKind::Determinism;
 use checker::Requirements;
+use clap::Args;
+use reports::Fingerprint;
 use scenarios_application::Finished;
 use scenarios_campaign::engine::determinism::{
     Compared, OtherRun, first_difference, read_checkpoints, with_checkpoints,
 };
 use scenarios_campaign::engine::{Named, in_parallel, seed_of};
+use scenarios_program::Result;
 use scenarios_runner::phases::Options;
 use serde_json::json;
 use std::io::Write;
+use std::num::NonZeroUsize;
 use std::path::Path;
-use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+
+#[derive(Args, Debug, Clone)]
+pub(crate) struct DoctorArgs {
+    /// The number of seeds per scenario. Each run is repeated in a second process.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+    runs: u64,
+    /// The number of parallel comparisons. Default: the number of available cores.
+    #[arg(long, env = "TRIAL_JOBS")]
+    jobs: Option<NonZeroUsize>,
+    /// Names of scenarios. Default: the whole catalog, except scenarios with the tag `slow`.
+    scenarios: Vec<String>,
+}
 
 const SCHEMA: &str = "kafka-trial/doctor/v1";
 
@@ -28,7 +45,7 @@ struct Pair {
     difference: Option<String>,
 }
 
-pub(crate) fn doctor(args: &DoctorArgs, common: &Common) -> ExitCode {
+pub(crate) fn doctor(args: &DoctorArgs, common: &Common) -> Result<Requirements> {
     let names = match args.scenarios.is_empty() {
         true => {
             let entries = scenarios_file::list_catalog().into_iter();
@@ -36,10 +53,7 @@ pub(crate) fn doctor(args: &DoctorArgs, common: &Common) -> ExitCode {
         }
         false => args.scenarios.clone(),
     };
-    let scenarios = match select(&names, common) {
-        Ok(scenarios) => scenarios,
-        Err(code) => return code,
-    };
+    let scenarios = select(&names, common.is_colored())?;
     let canaries = sim::determinism::canaries();
     let no_guests = sim_guest::probe().err();
     let text = common.format == Format::Text;
@@ -93,14 +107,14 @@ pub(crate) fn doctor(args: &DoctorArgs, common: &Common) -> ExitCode {
         Some(difference) => Determinism.violated(&pair.scenario, difference),
         None => Determinism.held(&pair.scenario, 1),
     }));
-    ExitCode::from(requirements.exit_code())
+    Ok(requirements)
 }
 
 /// Runs every scenario with every seed in two processes. Calls `on_pair` for each pair when it is done.
 fn compare_all(scenarios: Vec<Named>, args: &DoctorArgs, mut on_pair: impl FnMut(&Pair)) -> Vec<Pair> {
     let dir = std::env::temp_dir().join(format!("trial-doctor-{}", std::process::id()));
     let _ = std::fs::create_dir_all(&dir);
-    let count = args.seeds * scenarios.len() as u64;
+    let count = args.runs * scenarios.len() as u64;
     let (scenarios, folder) = (Arc::new(scenarios), dir.clone());
     let work = move |k: u64| {
         let named = &scenarios[usize::try_from(k % scenarios.len() as u64).unwrap_or(0)];
@@ -121,7 +135,7 @@ fn pair(named: &Named, seed: u64, dir: &Path, k: u64) -> Pair {
     let Finished { report, checkpoints: own, .. } = named.spec(seed, None).run(&Options::default());
     let file = dir.join(k.to_string());
     let other_run = with_checkpoints(&named.named, seed, &file);
-    let difference = match other_run.clone().compare(report.fingerprint, report.events) {
+    let difference = match other_run.clone().compare(Fingerprint(report.fingerprint), report.events) {
         Compared::Same => None,
         Compared::Failed(why) => Some(why),
         Compared::Different { .. } => {
@@ -131,9 +145,9 @@ fn pair(named: &Named, seed: u64, dir: &Path, k: u64) -> Pair {
     };
     let _ = std::fs::remove_file(&file);
     let other = match other_run {
-        OtherRun::Finished { fingerprint, .. } => fingerprint,
+        OtherRun::Finished { fingerprint, .. } => fingerprint.to_string(),
         OtherRun::Failed(_) => "-".to_owned(),
     };
-    let fingerprints = [format!("{:032x}", report.fingerprint), other];
+    let fingerprints = [Fingerprint(report.fingerprint).to_string(), other];
     Pair { scenario: named.scenario.name.clone(), seed, fingerprints, difference }
 }

@@ -1,25 +1,74 @@
 //! `trial torture`.
 
-use super::check::{self, HISTORY};
-use crate::arguments::{CheckArgs, Common, Progress as Show, TortureArgs};
-use crate::commands::campaigns::signals::signals;
-use crate::commands::progress;
+use super::check;
+use super::check::HISTORY;
+use crate::arguments::values::parse_time;
+use crate::arguments::{Common, Progress as Show};
 use broker_security::ClientSettings;
-use clap::ValueEnum;
+use checker::Requirements;
+use clap::{Args, ValueEnum};
 use reports::text::{number, seconds};
-use scenarios_runner::torture::{self, Kind, Plan, Progress, Recording};
+use scenarios_campaign::engine::watch_signals;
+use scenarios_program::{Error, Result};
+use scenarios_runner::torture::{Kind, Plan, Progress, Recording};
 use std::cell::Cell;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-pub(crate) fn torture(args: &TortureArgs, common: &Common) -> ExitCode {
+#[derive(Args, Debug, Clone)]
+#[command(after_help = TORTURE_HELP)]
+pub(crate) struct TortureArgs {
+    /// The bootstrap servers, separated by commas: `localhost:9092`.
+    #[arg(long, value_name = "HOST:PORT", required = true, value_delimiter = ',', value_parser = parse_server, env = "TRIAL_BOOTSTRAP")]
+    bootstrap: Vec<(String, u16)>,
+    /// How long the clients run: `30s`, `10m`.
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = parse_time, env = "TRIAL_TIME")]
+    time: Duration,
+    /// The workloads to run. Default: all workloads at once.
+    #[arg(long, value_name = "NAME", value_enum, num_args = 1.., value_delimiter = ',', env = "TRIAL_WORKLOAD")]
+    workload: Vec<scenarios_runner::torture::Kind>,
+    /// The replication factor of the topics. Default: 3, or the number of brokers if there are fewer.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100), env = "TRIAL_REPLICATION_FACTOR")]
+    replication_factor: Option<u16>,
+    /// A Java client properties file with TLS and SASL settings. Only those settings and `security.protocol` are used.
+    #[arg(long, value_name = "FILE", env = "TRIAL_COMMAND_CONFIG")]
+    command_config: Option<PathBuf>,
+    /// Keeps the test topics after the run, so that you can inspect them.
+    #[arg(long, env = "TRIAL_KEEP_TOPICS")]
+    keep_topics: bool,
+    /// A new folder for the history. Default: target/trial/torture/, which is overwritten.
+    #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
+    out: Option<PathBuf>,
+}
+
+fn parse_server(text: &str) -> Result<(String, u16), String> {
+    let server = text.rsplit_once(':').and_then(|(host, port)| Some((host.to_owned(), port.parse().ok()?)));
+    server.filter(|(host, _)| !host.is_empty()).ok_or_else(|| "expected a host and a port: localhost:9092".to_owned())
+}
+
+const TORTURE_HELP: &str =
+    "The clients run in real time against Apache Kafka or `broker`. Inject your own faults while they
+run, for example by killing brokers. The checks detect lost, duplicated and reordered records,
+partially applied transactions, and more.
+
+Topics, groups and transactional ids are prefixed with `trial-` and a random number. The topics
+and groups are deleted at the end. Ctrl+C stops the clients early and still checks their history.
+A second Ctrl+C exits immediately and deletes nothing.
+
+The report and exit codes match `trial check`, which can check the saved history again. The
+checks assume that brokers never lose acknowledged data, so a loss after a power failure or an
+unclean election counts as a violation.
+
+Examples:
+  trial torture --bootstrap localhost:9092
+  trial torture --bootstrap localhost:9092 --time 2m --workload transfer transform";
+
+pub(crate) fn torture(args: &TortureArgs, common: &Common) -> Result<Requirements> {
     let out = args.out.clone().unwrap_or_else(|| PathBuf::from("target/trial/torture"));
     if args.out.is_some() && out.exists() {
-        eprintln!("trial: {} already exists; choose a new folder or omit --out", out.display());
-        return ExitCode::from(crate::commands::USAGE);
+        return Err(Error::Usage(format!("{} already exists; choose a new folder or omit --out", out.display())));
     }
     let mut workloads = args.workload.clone();
     workloads.sort();
@@ -27,14 +76,8 @@ pub(crate) fn torture(args: &TortureArgs, common: &Common) -> ExitCode {
     if workloads.is_empty() {
         workloads = Kind::value_variants().to_vec();
     }
-    let security =
-        match args.command_config.as_deref().map(|file| client_settings(file).map_err(|why| (file, why))).transpose() {
-            Ok(security) => security.unwrap_or_default(),
-            Err((file, why)) => {
-                eprintln!("trial: {}: {why}", file.display());
-                return ExitCode::from(crate::commands::INVALID_FILE);
-            }
-        };
+    let read = |file| client_settings(file).map_err(|why| Error::invalid_file(file, why));
+    let security = args.command_config.as_deref().map(read).transpose()?.unwrap_or_default();
     let plan = Plan {
         security,
         bootstrap: args.bootstrap.clone(),
@@ -43,35 +86,16 @@ pub(crate) fn torture(args: &TortureArgs, common: &Common) -> ExitCode {
         replication_factor: args.replication_factor,
         keep_topics: args.keep_topics,
     };
-    let signals = signals();
-    let status = Status::new(progress(common));
-    let result = torture::run(&plan, &|now| {
+    let signals = watch_signals();
+    let status = Status::new(common.progress());
+    let result = scenarios_runner::torture::run(&plan, &|now| {
         status.print(now);
         signals.load(Ordering::Relaxed) != 0
     });
     status.clear();
-    let recording = match result {
-        Ok(recording) => recording,
-        Err(why) => {
-            eprintln!("trial: {why}");
-            return ExitCode::from(crate::commands::INCONCLUSIVE);
-        }
-    };
-    if let Err(error) = save(&recording, &out) {
-        eprintln!("trial: {}: {error}", out.display());
-        return ExitCode::from(crate::commands::INCONCLUSIVE);
-    }
-    let options = checker::Options::default();
-    let check = CheckArgs {
-        histories: vec![out],
-        model: options.model,
-        level: options.level,
-        budget: options.budget,
-        independent: None,
-        initial: None,
-        max_size: scenarios_file::Bytes(u64::MAX),
-    };
-    check::check(&check, common)
+    let recording = result.map_err(|why| Error::Inconclusive(why.to_string()))?;
+    save(&recording, &out).map_err(|error| Error::cannot_write(&out, error))?;
+    check::check_all(&[out], &checker::Options::default(), scenarios_file::Bytes(u64::MAX), common)
 }
 
 fn client_settings(file: &Path) -> Result<ClientSettings, String> {

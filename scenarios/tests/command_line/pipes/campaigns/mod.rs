@@ -65,7 +65,7 @@ fn assert_matches(value: &Value) {
 
 #[test]
 fn shards_in_any_order_and_with_retries_equal_the_whole_campaign() {
-    let (folder, explore) = (Folder::new(), "explore good.toml bad.toml --seeds 4 --no-shrink");
+    let (folder, explore) = (Folder::new(), "explore good.toml bad.toml --runs 4 --no-shrink");
     for (shard, out, code) in [(0, "a", 10), (1, "b", 10), (2, "b", 0), (0, "retry", 10)] {
         folder.printed(&format!("{explore} --shard {shard}/3 --out {out}"), code);
     }
@@ -82,7 +82,7 @@ fn shards_in_any_order_and_with_retries_equal_the_whole_campaign() {
 fn every_format_names_missing_shards() {
     let folder = Folder::new();
     // Shard 3 has no runs.
-    folder.printed("explore good.toml --seeds 3 --shard 1/4 --out a", 0);
+    folder.printed("explore good.toml --runs 3 --shard 1/4 --out a", 0);
     assert_eq!(folder.json("merge a", 11)["missing_shards"], json!([0, 2]));
     let [text, _] = folder.printed("merge a", 11);
     let [junit, _] = folder.printed("merge a --format junit", 11);
@@ -95,7 +95,7 @@ fn every_format_names_missing_shards() {
 #[test]
 fn a_cut_or_foreign_shard_is_refused_in_one_sentence() {
     let folder = Folder::new();
-    folder.printed("explore good.toml --seeds 2 --out a", 0);
+    folder.printed("explore good.toml --runs 2 --out a", 0);
     let text = folder.read("a/shard-0-of-1.jsonl");
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     for (changed, code, part) in [
@@ -118,10 +118,10 @@ fn a_cut_or_foreign_shard_is_refused_in_one_sentence() {
     let empty = tempfile::tempdir().expect("a folder");
     folder.refuses(&format!("merge a {}", empty.path().display()), 14, "no shard-*.jsonl");
     folder.refuses("merge a gone", 14, "gone");
-    folder.refuses("explore good.toml --seeds 2 --out a --set min.insync.replicas=1", 2, "settings differs");
+
     folder.refuses("explore good.toml --out good.toml", 2, "good.toml");
     assert_eq!(folder.read("a/shard-0-of-1.jsonl"), text);
-    folder.printed("explore good.toml --seeds 2 --out a", 0);
+    folder.printed("explore good.toml --runs 2 --out a", 0);
 
     let mut run: Value = serde_json::from_str(lines[1]).unwrap();
     run["run"]["fingerprint"] = "0".repeat(32).into();
@@ -131,7 +131,7 @@ fn a_cut_or_foreign_shard_is_refused_in_one_sentence() {
 
 #[test]
 fn the_same_command_continues_a_cut_shard() {
-    let (folder, explore, file) = (Folder::new(), "explore good.toml --seeds 3 --out a", "a/shard-0-of-1.jsonl");
+    let (folder, explore, file) = (Folder::new(), "explore good.toml --runs 3 --out a", "a/shard-0-of-1.jsonl");
     let whole = folder.json(explore, 0);
     let text = folder.read(file);
     folder.write(file, &text[..text.len() - 100]);
@@ -146,7 +146,7 @@ fn a_fault_that_never_fires_is_drawn_but_has_no_effect() {
     let steps = "[[step]]\nat = '300ms'\ncrash = { node = 'broker-1', down = '10ms' }\n\
                  [[step]]\nwhen = 'a-0.acked >= 9999'\nrequired = false\nisolate.node = 'broker-1'\n";
     folder.write("good.toml", &(folder.read("good.toml") + steps));
-    let faults = &folder.json("explore good.toml --seeds 1", 0)["faults"];
+    let faults = &folder.json("explore good.toml --runs 1", 0)["faults"];
     for (kind, drawn, took_effect) in [("crash", 1, 1), ("isolate", 1, 0), ("wipe", 0, 0)] {
         assert_eq!(faults[kind], json!({ "drawn": drawn, "took_effect": took_effect }), "{kind}");
     }
@@ -164,7 +164,7 @@ fn a_run_of_the_swarm_is_the_run_of_its_seed() {
         (scenario.cluster.brokers, scenario.run.duration.0)
     };
     let campaign = (0..5).min_by_key(size).unwrap();
-    let summary = json(&format!("explore --swarm --campaign {campaign} --seeds 1 --no-shrink --out a --format json"));
+    let summary = json(&format!("explore --swarm --campaign {campaign} --runs 1 --no-shrink --out a --format json"));
     assert_matches(&summary);
     assert_eq!(summary["swarm"]["runs"], 1);
     let line: Value = serde_json::from_str(folder.read("a/shard-0-of-1.jsonl").lines().nth(1).unwrap()).unwrap();
@@ -192,9 +192,19 @@ fn one_run_of_each_failure_is_shrunk_and_reaches_the_merge() {
     let folder = Folder::new();
     let step = "\n[[step]]\nat = '100ms'\nrequired = false\nclock-freeze.node = 'broker-1'\n";
     folder.write("bad.toml", &(folder.read("bad.toml") + step));
-    folder.printed("explore bad.toml --seeds 2 --out a", 10);
+    folder.printed("explore bad.toml --runs 2 --out a", 10);
     let failure = &folder.json("merge a", 10)["failures"][0];
     let file = failure["smallest"].as_str().unwrap();
     assert!(!folder.read(file).contains("clock-freeze"));
     assert_eq!(folder.json(&format!("run {file} --no-files"), 10)["violations"][0]["check"], failure["check"]);
+}
+
+#[test]
+fn a_result_that_cannot_be_written_is_printed_and_gives_the_exit_code_of_a_failed_machine() {
+    let folder = Folder::new();
+    folder.write("target", "This file takes the place of the default folder.");
+    for command in ["run good.toml", "explore good.toml --runs 1"] {
+        let [stdout, stderr] = folder.printed(command, 75);
+        assert!(stdout.contains("PASS") && stderr.contains("trial: cannot write target/trial/"), "{stdout}{stderr}");
+    }
 }

@@ -64,7 +64,7 @@ fn folder() -> Folder {
 #[test]
 fn a_crashed_run_is_reported_with_its_seed_and_the_campaign_goes_on() {
     let folder = folder();
-    let mut campaign = Running::start(&folder, "explore long.toml long.toml good.toml --seeds 3 --out a");
+    let mut campaign = Running::start(&folder, "explore long.toml long.toml good.toml --runs 3 --out a");
     let first = campaign.worker(0);
     signal("KILL", first);
     signal("ABRT", campaign.worker(first));
@@ -78,7 +78,7 @@ fn a_crashed_run_is_reported_with_its_seed_and_the_campaign_goes_on() {
 
 #[test]
 fn a_run_without_progress_is_ended_and_the_campaign_goes_on() {
-    let result = folder().json("explore long.toml --seeds 2 --hang-after 1ms", 101);
+    let result = folder().json("explore long.toml --runs 2 --hang-after 1ms", 101);
     assert_eq!(result["verdicts"], json!({ "hang": 2 }));
     assert_eq!(result["failures"][0]["witness"]["seed"], "d0a66a65c7528968");
 }
@@ -86,7 +86,7 @@ fn a_run_without_progress_is_ended_and_the_campaign_goes_on() {
 #[test]
 fn an_ended_job_keeps_its_finished_runs_and_leaves_no_worker() {
     for (name, code) in [("KILL", None), ("TERM", Some(143))] {
-        let (folder, explore) = (folder(), "explore good.toml long.toml long.toml --seeds 3 --out a");
+        let (folder, explore) = (folder(), "explore good.toml long.toml long.toml --runs 3 --out a");
         let mut campaign = Running::start(&folder, explore);
         wait_for(|| (folder.read("a/shard-0-of-1.jsonl").matches('\n').count() >= 2).then_some(()));
         folder.refuses(explore, 2, "another process is writing");

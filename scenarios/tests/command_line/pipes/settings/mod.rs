@@ -45,7 +45,7 @@ fn a_stored_run_has_the_settings_but_no_passwords() {
 fn a_campaign_repeats_a_failure_with_the_same_settings() {
     let folder = folder("[expect]\nby = { 1s = 'a-0.acked >= 9999' }");
     // Without the settings, the other process would have another fingerprint: exit code 12.
-    let text = unquoted_output(folder.path(), &format!("explore own.toml --seeds 1 --no-shrink {FLAGS}"), 10);
+    let text = unquoted_output(folder.path(), &format!("explore own.toml --runs 1 --no-shrink {FLAGS}"), 10);
     assert!(text.contains(FLAGS), "{text}");
 }
 

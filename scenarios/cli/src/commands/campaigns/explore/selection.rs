@@ -1,7 +1,7 @@
 //! The scenarios of a campaign: by name, folder and tag, and once for each value of `--compare`.
 
-use crate::arguments::{Common, ExploreArgs, SettingArgs};
-use crate::commands::{INVALID_FILE, NOTHING_SELECTED, USAGE, color};
+use super::ExploreArgs;
+use crate::arguments::{Common, SettingArgs};
 use crate::inputs::selection::load_scenario;
 use crate::inputs::settings::Settings;
 use crate::inputs::{folders, simulated_application};
@@ -9,11 +9,11 @@ use scenarios_application::simulated::Application;
 use scenarios_campaign::engine::{Named, interleaved};
 use scenarios_campaign::sources::swarm;
 use scenarios_file::Software;
+use scenarios_program::{Error, Result};
 use std::path::Path;
-use std::process::ExitCode;
 
 /// Loads the named scenarios, or all scenarios of the catalog that should pass and are not slow.
-pub(crate) fn select(names: &[String], common: &Common) -> Result<Vec<Named>, ExitCode> {
+pub(crate) fn select(names: &[String], colored: bool) -> Result<Vec<Named>> {
     let catalog: Vec<String>;
     let names = if names.is_empty() {
         let entries = scenarios_file::list_catalog().into_iter();
@@ -27,13 +27,13 @@ pub(crate) fn select(names: &[String], common: &Common) -> Result<Vec<Named>, Ex
         if name == swarm::NAME {
             return Ok(Named::swarm());
         }
-        let loaded = load_scenario(name, color(common))?;
+        let loaded = load_scenario(name, colored)?;
         Ok(Named { scenario: loaded.scenario, named: name.clone(), flags: Vec::new() })
     };
     names.iter().map(named).collect()
 }
 
-fn load_for(application: &Application, name: &str, common: &Common) -> Result<Named, ExitCode> {
+fn load_for(application: &Application, name: &str, common: &Common) -> Result<Named> {
     Ok(Named {
         scenario: simulated_application::load(name, application, common)?.scenario,
         named: name.to_owned(),
@@ -41,21 +41,16 @@ fn load_for(application: &Application, name: &str, common: &Common) -> Result<Na
     })
 }
 
-fn refuse(why: &str, code: u8) -> ExitCode {
-    eprintln!("trial: {why}");
-    ExitCode::from(code)
-}
-
 /// Replaces a folder of files, or of the catalog, by its scenarios. An empty name stands for the whole catalog.
-fn expand(name: &str, tags: &[String]) -> Result<Vec<String>, ExitCode> {
+fn expand(name: &str, tags: &[String]) -> Result<Vec<String>> {
     if name == swarm::NAME || scenarios_file::find(name).is_some() || Path::new(name).is_file() {
         return Ok(vec![name.to_owned()]);
     }
     if Path::new(name).is_dir() {
         let files = folders::files_below(name.as_ref(), &is_scenario)
-            .map_err(|error| refuse(&format!("{name}: {error}"), INVALID_FILE))?;
+            .map_err(|error| Error::InvalidFile(format!("{name}: {error}")))?;
         if files.is_empty() {
-            return Err(refuse(&format!("{name} has no scenario files"), NOTHING_SELECTED));
+            return Err(Error::NothingSelected(format!("{name} has no scenario files")));
         }
         return Ok(files.iter().map(|file| file.display().to_string()).collect());
     }
@@ -71,11 +66,7 @@ fn expand(name: &str, tags: &[String]) -> Result<Vec<String>, ExitCode> {
 /// Leaves out the files of other tools. A file that cannot be read counts, so that its error is shown.
 fn is_scenario(path: &Path) -> bool {
     let is_foreign = || {
-        let text = path
-            .metadata()
-            .ok()
-            .filter(|file| file.len() <= scenarios_file::MAX_FILE_BYTES as u64)
-            .and_then(|_| std::fs::read_to_string(path).ok());
+        let text = user_text::read(path, scenarios_file::MAX_FILE_BYTES as u64).ok();
         let table = text.and_then(|text| text.parse::<toml::Table>().ok());
         table.is_some_and(|table| {
             !["name", "topic", "workload", "step", "nemesis"].iter().any(|key| table.contains_key(*key))
@@ -88,12 +79,12 @@ pub(super) fn select_with_settings(
     args: &ExploreArgs,
     application: Option<&Application>,
     common: &Common,
-) -> Result<Vec<Named>, ExitCode> {
+) -> Result<Vec<Named>> {
     if args.storms && application.is_none() {
         return with_settings(vec![Named::storms()], (&args.settings, None), &|_| true);
     }
     if application.is_some() && args.scenarios.is_empty() && args.tags.is_empty() && !args.swarm {
-        return Err(refuse("name the scenarios for the command, or let `hunt --simulated` generate the faults", USAGE));
+        return Err(Error::usage("name the scenarios for the command, or let `hunt` generate the faults"));
     }
     let all = [if args.swarm { swarm::NAME } else { "" }.to_owned()];
     let names = if args.scenarios.is_empty() { &all[..] } else { &args.scenarios };
@@ -101,7 +92,7 @@ pub(super) fn select_with_settings(
     let mut scenarios = match application {
         Some(application) => names.iter().map(|name| load_for(application, name, common)).collect::<Result<_, _>>()?,
         None if names.is_empty() => Vec::new(),
-        None => select(&names, common)?,
+        None => select(&names, common.is_colored())?,
     };
     scenarios.retain(|one| args.tags.is_empty() || one.scenario.tags.iter().any(|tag| args.tags.contains(tag)));
     if let Some(application) = application {
@@ -110,9 +101,8 @@ pub(super) fn select_with_settings(
             .try_for_each(|one| simulated_application::adapt(&mut one.scenario, &one.named, application, common))?;
     }
     if scenarios.is_empty() {
-        return Err(refuse(
-            "no scenario has such a tag; `trial scenario list` shows those of the catalog",
-            NOTHING_SELECTED,
+        return Err(Error::NothingSelected(
+            "no scenario has such a tag; `trial scenario list` shows those of the catalog".to_owned(),
         ));
     }
     let Some((key, values)) = &args.compare else {
@@ -120,7 +110,7 @@ pub(super) fn select_with_settings(
         return with_settings(scenarios, (&args.settings, application), &|scenario| typed.contains(&scenario.named));
     };
     if scenarios.len() > 1 {
-        return Err(refuse("--compare takes one scenario", USAGE));
+        return Err(Error::usage("--compare takes one scenario"));
     }
     let mut variants = Vec::new();
     for (letter, value) in ('a'..).zip(values) {
@@ -139,20 +129,16 @@ pub(super) fn select_with_settings(
 }
 
 /// Leaves out the scenarios that this broker cannot run, and says so.
-fn runnable(
-    mut scenarios: Vec<Named>,
-    software: &Software,
-    is_typed: &dyn Fn(&Named) -> bool,
-) -> Result<Vec<Named>, ExitCode> {
+fn runnable(mut scenarios: Vec<Named>, software: &Software, is_typed: &dyn Fn(&Named) -> bool) -> Result<Vec<Named>> {
     // Any other scenario would only test the older version.
     let is_idle = |one: &Named| {
         software.has_upgrade() && !one.is_swarm() && !one.scenario.actions().any(|action| action.is_upgrade())
     };
     if let Some(one) = scenarios.iter().find(|one| is_idle(one) && (is_typed(one) || scenarios.iter().all(is_idle))) {
-        return Err(refuse(
-            &format!("{} upgrades no node; add a step `rolling-upgrade`, or remove --upgrade-to", one.named),
-            USAGE,
-        ));
+        return Err(Error::Usage(format!(
+            "{} upgrades no node; add a step `rolling-upgrade`, or remove --upgrade-to",
+            one.named
+        )));
     }
     if let idle @ 1.. = scenarios.extract_if(.., |one| is_idle(one)).count() {
         eprintln!("note: left out, because no node is upgraded: {}", reports::text::counted(idle as u64, "scenario"));
@@ -166,7 +152,7 @@ fn runnable(
         software.flags().iter().map(|flag| scenarios_program::shell::quote(flag)).collect::<Vec<_>>().join(" ")
     );
     if scenarios.is_empty() {
-        return Err(refuse(&format!("this broker can run none of the scenarios; {why}"), NOTHING_SELECTED));
+        return Err(Error::NothingSelected(format!("this broker can run none of the scenarios; {why}")));
     }
     if scenarios.len() < all {
         eprintln!("note: {} of {all} scenarios do not apply to this broker; {why}", all - scenarios.len());
@@ -178,12 +164,12 @@ fn with_settings(
     scenarios: Vec<Named>,
     (args, application): (&SettingArgs, Option<&Application>),
     is_typed: &dyn Fn(&Named) -> bool,
-) -> Result<Vec<Named>, ExitCode> {
+) -> Result<Vec<Named>> {
     let settings = Settings::read_for(args, application)?;
     let mut scenarios = runnable(scenarios, &settings.software, is_typed)?;
     for one in scenarios.iter_mut().filter(|one| one.is_swarm() && !settings.flags.is_empty()) {
         let why = "the swarm generates its own clients, topics and sizes; remove --set and --max-memory, and give the settings of brokers to --config";
-        let kept = settings.kept_by_swarm()?.filter(|_| args.max_memory.is_none()).ok_or_else(|| refuse(why, USAGE))?;
+        let kept = settings.kept_by_swarm()?.filter(|_| args.max_memory.is_none()).ok_or_else(|| Error::usage(why))?;
         (one.scenario.cluster.config, one.flags) = (kept.clone(), settings.flags.clone());
         settings.describe(&mut one.scenario);
     }

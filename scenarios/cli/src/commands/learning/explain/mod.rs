@@ -3,38 +3,64 @@
 mod terms;
 pub(crate) mod unmet_requirements;
 
-use crate::arguments::{Common, ExplainArgs, Format};
-use crate::commands::{NOTHING_SELECTED, USAGE};
+use crate::arguments::{Common, Format, RetypedArgs, TimelineLimit};
+use crate::commands::campaigns::test_fixes::{TestFixesArgs, test_fixes};
+use crate::error::Outcome;
 use crate::inputs::run_folder::{Recorded, folder_of};
 use crate::inputs::stored_report;
 use broker_types::Mark;
 use checker::{CheckInfo, Evidence, Subject};
+use clap::Args;
 use reports::Step;
 use reports::account::{Entry, Kind, Why};
 use reports::text::{moment, wrapped};
 use scenarios_program::shell::{program, quote_path};
+use scenarios_program::{Error, Result};
 use scenarios_runner::planted_bugs::PLANTED_BUGS;
 use serde_json::{Value, json};
 use std::io::Write;
 use std::path::Path;
-use std::process::ExitCode;
 
-/// Without `--cures`, the words after `--` are the ordinary arguments. A topic's name can begin with a dash.
-pub(crate) fn after_dashes(args: ExplainArgs, common: &Common) -> ExitCode {
-    let before = Some(args.what.clone()).filter(|what| !what.is_empty()).into_iter().chain(args.record.clone());
-    let words: Vec<String> =
-        before.chain(args.cures.command.iter().map(|word| word.to_string_lossy().into())).collect();
-    if words.len() > 2 {
-        return crate::commands::refuse("only `explain --cures` takes a command");
-    }
-    explain(&ExplainArgs { what: words[0].clone(), record: words.get(1).cloned(), ..args }, common)
+#[derive(Args, Debug, Clone)]
+pub(crate) struct ExplainArgs {
+    /// A term, command, check, coverage point, fault, loss reason, setting or error code, or the folder of a run.
+    #[arg(value_name = "WORD|RUN", required_unless_present = "command", default_value = "", hide_default_value = true)]
+    what: String,
+    /// The record to trace, as a partition and an offset: `orders-0@199`. By default, explains the run's unmet
+    /// requirements or its first lost record.
+    record: Option<String>,
+    #[command(flatten)]
+    limit: TimelineLimit,
+    #[command(flatten)]
+    fixes: TestFixesArgs,
 }
 
-pub(crate) fn explain(args: &ExplainArgs, common: &Common) -> ExitCode {
+pub(crate) fn explain(mut args: ExplainArgs, common: &Common) -> Result<Outcome> {
+    if args.fixes.cures {
+        return test_fixes(&folder_of(args.what.as_ref()), &args.fixes, common).map(Outcome::Verdict);
+    }
+    let RetypedArgs { programs, command, .. } = &args.fixes.retyped;
+    if programs.file().is_some() || programs.check.line.is_some() {
+        return Err(Error::usage("only `explain --cures` takes --system, --compose and --check"));
+    }
+
+    // Without `--cures`, the words after `--` are the ordinary arguments. A topic's name can begin with a dash.
+    if !command.is_empty() {
+        let before = Some(args.what.clone()).filter(|what| !what.is_empty()).into_iter().chain(args.record.clone());
+        let words: Vec<String> = before.chain(command.iter().map(|word| word.to_string_lossy().into())).collect();
+        if words.len() > 2 {
+            return Err(Error::usage("only `explain --cures` takes a command"));
+        }
+        (args.what, args.record) = (words[0].clone(), words.get(1).cloned());
+    }
+    word_or_run(&args, common).map(|()| Outcome::Done)
+}
+
+fn word_or_run(args: &ExplainArgs, common: &Common) -> Result<()> {
     let folder = &folder_of(Path::new(&args.what));
     // A source folder such as `broker` must not hide the term.
     if folder.is_dir() && (terms::meanings(&args.what).is_empty() || folder.join("scenario.toml").exists()) {
-        return record(folder, args, common).map_or_else(|code| code, |()| ExitCode::SUCCESS);
+        return record(folder, args, common);
     }
     let meanings = terms::meanings(&args.what);
     let has_own_page = CheckInfo::find(&args.what).is_some() || Mark::ALL.iter().any(|mark| mark.name() == args.what);
@@ -46,7 +72,7 @@ pub(crate) fn explain(args: &ExplainArgs, common: &Common) -> ExitCode {
         } else {
             meanings.iter().for_each(|(word, kind, meaning)| outln!("{word} ({kind})\n{}", wrapped(meaning, 2)));
         }
-        return ExitCode::SUCCESS;
+        return Ok(());
     }
     if let Some(mark) = Mark::ALL.iter().find(|mark| mark.name() == args.what) {
         match common.format {
@@ -55,28 +81,28 @@ pub(crate) fn explain(args: &ExplainArgs, common: &Common) -> ExitCode {
             }
             _ => unmet_requirements::explain_mark(*mark),
         }
-        return ExitCode::SUCCESS;
+        return Ok(());
     }
     let Some(info) = CheckInfo::find(&args.what) else {
-        eprintln!("trial: `{}` is neither a check, a coverage point, a term nor the folder of a run", args.what);
         let near = terms::suggestions(&args.what);
-        match near.is_empty() {
-            true => eprintln!(
-                "       docs/GLOSSARY.md lists the terms and docs/INVARIANTS.md the checks; `trial run NAME` prints its folder"
-            ),
-            false => eprintln!("       did you mean {}?", near.join(", ")),
-        }
-        return ExitCode::from(NOTHING_SELECTED);
+        let advice = match near.is_empty() {
+            true => {
+                "docs/GLOSSARY.md lists the terms and docs/INVARIANTS.md the checks; `trial run NAME` prints its folder"
+                    .to_owned()
+            }
+            false => format!("did you mean {}?", near.join(", ")),
+        };
+        let why = "is neither a check, a coverage point, a term nor the folder of a run";
+        return Err(Error::NothingSelected(format!("`{}` {why}\n{advice}", args.what)));
     };
     if args.record.is_some() {
-        eprintln!(
-            "trial: {} is a check; records are explained for a run: `trial explain target/trial/... orders-0@199`",
+        return Err(Error::Usage(format!(
+            "{} is a check; records are explained for a run: `trial explain target/trial/... orders-0@199`",
             info.id
-        );
-        return ExitCode::from(USAGE);
+        )));
     }
     check(info, common);
-    ExitCode::SUCCESS
+    Ok(())
 }
 
 fn check(info: &CheckInfo, common: &Common) {
@@ -121,7 +147,7 @@ fn check(info: &CheckInfo, common: &Common) {
 }
 
 /// Prints the life of a record and the causes of waits, or why the run proved nothing.
-fn record(folder: &Path, args: &ExplainArgs, common: &Common) -> Result<(), ExitCode> {
+fn record(folder: &Path, args: &ExplainArgs, common: &Common) -> Result<()> {
     let record = args.record.as_deref();
     let report = stored_report::load(folder, args.limit)?;
     if record.is_none() {
@@ -141,7 +167,7 @@ fn record(folder: &Path, args: &ExplainArgs, common: &Common) -> Result<(), Exit
     let waits: Vec<&Entry> = account.entries.iter().filter(|entry| record.is_none() && entry.why.is_some()).collect();
     if record.is_none() && first.is_none() && (!report.reasons.is_empty() || account.worst(Kind::Lost).is_some()) {
         // The result is not about a record, so the report has all that is known.
-        crate::commands::runs::run::print(&report, common, crate::commands::color(common));
+        crate::commands::runs::run::print(&report, common);
         print_waits(&waits, common);
         return Ok(());
     }
@@ -154,15 +180,17 @@ fn record(folder: &Path, args: &ExplainArgs, common: &Common) -> Result<(), Exit
         return Ok(());
     }
     let Some(name) = record.map(str::to_owned).or(first) else {
-        eprintln!("trial: name a record of this run: `{} explain {} orders-0@199`", program(), quote_path(folder));
-        return Err(ExitCode::from(USAGE));
+        return Err(Error::Usage(format!(
+            "name a record of this run: `{} explain {} orders-0@199`",
+            program(),
+            quote_path(folder)
+        )));
     };
     let steps = subject(&name).and_then(|subject| reports::life_in(&report, &subject));
     let Some(steps) = steps else {
-        eprintln!(
-            "trial: `{name}` is not a record of this run; expected a partition and an offset, such as orders-0@199"
-        );
-        return Err(ExitCode::from(NOTHING_SELECTED));
+        return Err(Error::NothingSelected(format!(
+            "`{name}` is not a record of this run; expected a partition and an offset, such as orders-0@199"
+        )));
     };
     if common.format == Format::Json {
         let steps: Value = steps.iter().map(step_json).collect();

@@ -5,18 +5,17 @@
 use super::files::{new_file, new_folder};
 use super::inspection::{Inspection, Log, State, Visiting};
 use crate::arguments::{Common, Format, LookArgs};
-use crate::commands::{NOT_DETERMINISTIC, refuse};
 use reports::text::moment;
 use scenarios_application::Finished;
 use scenarios_application::simulated::Application;
 use scenarios_file::Scenario;
+use scenarios_program::{Error, Result};
 use scenarios_runner::node_names::node_name;
 use scenarios_runner::phases::Options;
 use scenarios_spec::{ClientSpec, RunSpec};
 use sim_guest::Visit;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::Arc;
 
 pub(super) struct Plan<'a> {
@@ -25,8 +24,8 @@ pub(super) struct Plan<'a> {
     hosts: Vec<String>,
 }
 
-fn cannot_create(path: &Path) -> impl Fn(std::io::Error) -> ExitCode {
-    move |error| refuse(&format!("cannot create {}: {error}", path.display()))
+fn cannot_create(path: &Path) -> impl Fn(std::io::Error) -> Error {
+    move |error| Error::Usage(format!("cannot create {}: {error}", path.display()))
 }
 
 impl<'a> Plan<'a> {
@@ -35,18 +34,18 @@ impl<'a> Plan<'a> {
         scenario: &Scenario,
         application: Option<&Application>,
         has_kafka: bool,
-    ) -> Result<Self, ExitCode> {
+    ) -> Result<Self> {
         if args.is_empty() && !args.on.is_empty() {
-            return Err(refuse("--on needs --files, --signal, --exec, --calls or --output"));
+            return Err(Error::usage("--on needs --files, --signal, --exec, --calls or --output"));
         }
         if args.needs_guests() && application.is_none() && !has_kafka {
-            return Err(refuse(
+            return Err(Error::usage(
                 "--signal, --exec, --calls and --output need a run with a command or Apache Kafka; `run --log` shows our broker",
             ));
         }
         let mut paths = args.files.iter().map(|(folder, _)| folder).chain(&args.calls).chain(&args.output);
         if let Some(path) = paths.find(|path| path.symlink_metadata().is_ok()) {
-            return Err(refuse(&format!("{} already exists; choose a new name", path.display())));
+            return Err(Error::Usage(format!("{} already exists; choose a new name", path.display())));
         }
 
         // Each host with its service. Our broker is not a guest, so it has only files.
@@ -59,7 +58,7 @@ impl<'a> Plan<'a> {
             |(host, service): &(String, Option<String>), name: &String| host == name || service.as_ref() == Some(name);
         if let Some(unknown) = args.on.iter().find(|name| !all.iter().any(|host| is_called(host, name))) {
             let known: Vec<&str> = all.iter().map(|(host, _)| &**host).collect();
-            return Err(refuse(&format!(
+            return Err(Error::Usage(format!(
                 "these options cannot look inside `{unknown}`; expected one of {}",
                 known.join(", ")
             )));
@@ -69,7 +68,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Creates the files and folders.
-    fn state(&self) -> Result<State, ExitCode> {
+    fn state(&self) -> Result<State> {
         let LookArgs { files, signal, exec, calls, output, on } = self.args;
         files.iter().try_for_each(|(folder, _)| new_folder(folder).map_err(cannot_create(folder)))?;
         let log = |path: &PathBuf| new_file(path).map(|file| Log::new(path, file)).map_err(cannot_create(path));
@@ -102,37 +101,43 @@ impl<'a> Plan<'a> {
     }
 
     /// The run that must be the recorded one.
-    pub(super) fn run(&self, spec: &RunSpec) -> Result<(Finished, State), ExitCode> {
+    pub(super) fn run(&self, spec: &RunSpec) -> Result<(Finished, State)> {
         Ok(self.inspect(spec, if self.args.first_visit().is_some() { State::default() } else { self.state()? }))
     }
 
-    /// Makes the visits, and prints all results. Returns whether each option has one.
-    pub(super) fn finish(&self, spec: &RunSpec, first: State, common: &Common) -> Result<bool, ExitCode> {
-        let Some(at) = self.args.first_visit() else { return Ok(print(first, common)) };
+    /// Makes the visits, and prints all results. Fails if an option has no result.
+    pub(super) fn finish(&self, spec: &RunSpec, first: State, common: &Common) -> Result<()> {
+        let Some(at) = self.args.first_visit() else { return Error::if_any(print(first, common)) };
         let (_, second) = self.inspect(spec, self.state()?);
         if second.fingerprint_before_visits != first.fingerprint_before_visits {
-            eprintln!("trial: the run for --signal and --exec differed from the recorded one before {}", moment(at));
-            return Err(ExitCode::from(NOT_DETERMINISTIC));
+            return Err(Error::NotDeterministic(format!(
+                "the run for --signal and --exec differed from the recorded one before {}",
+                moment(at)
+            )));
         }
-        Ok(print(second, common))
+        Error::if_any(print(second, common))
     }
 
-    /// After another run than the recorded one. Its calls can show where the two differ.
-    pub(super) fn abandon(&self, first: State, common: &Common) {
-        print(first, common);
+    /// After another run than the recorded one. Its calls can show where the two differ. Returns the errors.
+    pub(super) fn abandon(&self, first: State, common: &Common) -> Vec<Error> {
+        let mut errors = print(first, common);
         if self.args.first_visit().is_some() {
-            eprintln!("trial: --signal and --exec need the recorded run, so nothing was inspected");
+            let why = "--signal and --exec need the recorded run, so nothing was inspected";
+            errors.push(Error::Inconclusive(why.to_owned()));
         }
+        errors
     }
 }
 
-fn print(state: State, common: &Common) -> bool {
-    for result in &state.results {
+/// Prints the results, and returns an error for each option without one.
+fn print(state: State, common: &Common) -> Vec<Error> {
+    let mut errors = Vec::new();
+    for result in state.results {
         match result {
             Ok(text) if common.format == Format::Text => outln!("{text}"),
             Ok(text) => eprintln!("{text}"),
-            Err(why) => eprintln!("trial: {why}"),
+            Err(why) => errors.push(Error::Inconclusive(why)),
         }
     }
-    state.results.iter().all(Result::is_ok)
+    errors
 }

@@ -5,43 +5,67 @@ mod inspection;
 mod looks;
 mod past;
 
-use crate::arguments::{BrokerArgs, Common, ReplayArgs, parse_time};
-use crate::commands::{INCONCLUSIVE, INVALID_FILE, STALE, color, refuse};
+use crate::arguments::values::parse_time;
+use crate::arguments::{Common, LookArgs, RetypedArgs};
 use crate::inputs::run_folder::{Folder, Recorded, folder_of};
 use crate::inputs::simulated_application;
+use checker::Requirements;
+use clap::Args;
 use past::Past;
 use scenarios_application::Finished;
 use scenarios_application::simulated::Application;
 use scenarios_host::machine::Machine;
 use scenarios_host::machine::bundle::Bundle;
 use scenarios_program::shell::{program, quote};
+use scenarios_program::{Error, Result};
 use scenarios_runner::phases::Options;
 use scenarios_spec::RunSpec;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+#[derive(Args, Debug, Clone)]
+pub(crate) struct ReplayArgs {
+    /// The folder of a run: target/trial/<scenario>-<seed>/. Append a time such as `@12.3s` to stop clients and faults
+    /// there; later events then differ from the recorded run.
+    #[arg(required_unless_present = "bundle", default_value = ".", hide_default_value = true)]
+    run: PathBuf,
+    /// Replays an archive from `trial pack` instead of a folder. The programs in the archive run with your permissions,
+    /// so only replay archives that you trust.
+    #[arg(long, value_name = "FILE", conflicts_with = "run")]
+    bundle: Option<PathBuf>,
+    /// Stops clients and faults at this simulated time: `500ms`, `12.3s`.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    until: Option<Duration>,
+    #[command(flatten)]
+    retyped: RetypedArgs,
+    #[command(flatten)]
+    looks: LookArgs,
+}
+
 /// Runs a recorded run again. If it gets another one, says where the two start to differ, and why they may.
-pub(crate) fn replay(args: &ReplayArgs, common: &Common) -> Result<ExitCode, ExitCode> {
+pub(crate) fn replay(args: &ReplayArgs, common: &Common) -> Result<Requirements> {
     let (folder, at) = moment_of(&args.run);
     let (path, until) = (args.bundle.clone().unwrap_or(folder_of(&folder)), args.until.or(at));
     let bundle = args.bundle.as_deref().map(read_bundle).transpose()?;
     if bundle.is_none() && path.is_file() {
-        return Err(refuse(&format!("{} is not the folder of a run; name a bundle with --bundle", path.display())));
+        return Err(Error::Usage(format!(
+            "{} is not the folder of a run; name a bundle with --bundle",
+            path.display()
+        )));
     }
     let folder = Folder { path: &path, bundle: bundle.as_ref() };
     let mut recorded = Recorded::load(folder)?;
     if until.is_some() && recorded.has_guests() {
-        return Err(refuse("--until and @TIME do not apply to a run with a command"));
+        return Err(Error::usage("--until and @TIME do not apply to a run with a command"));
     }
 
     // What the user has typed.
     let command = (if bundle.is_some() { "replay --bundle" } else { "replay" }, &*path);
-    let broker = BrokerArgs { kafka: args.kafka.clone(), tuning: args.tuning.clone(), ..BrokerArgs::default() };
-    let broker = recorded.broker(command, broker)?;
-    let typed = recorded.typed_application(command, &args.users, (&args.programs, &args.command), bundle.as_deref())?;
-    let plan = looks::Plan::new(&args.looks, recorded.scenario(), typed.as_ref(), args.kafka.is_some())?;
+    let RetypedArgs { users, kafka, programs, command: words, .. } = &args.retyped;
+    let broker = recorded.broker(command, args.retyped.broker())?;
+    let typed = recorded.typed_application(command, users, (programs, words), bundle.as_deref())?;
+    let plan = looks::Plan::new(&args.looks, recorded.scenario(), typed.as_ref(), kafka.is_some())?;
 
     // The same on the machine of the recorded run.
     let mut application = typed.clone();
@@ -61,7 +85,7 @@ pub(crate) fn replay(args: &ReplayArgs, common: &Common) -> Result<ExitCode, Exi
     // A shorter run ends differently by definition.
     let difference = recorded.difference(&run.report, &run.checkpoints).filter(|_| until.is_none());
     let Some(how) = difference else {
-        super::run::print(&run.report, common, color(common));
+        super::run::print(&run.report, common);
         let shortened = until.map(|until| {
             format!(
                 "clients and faults ended at {}, so what follows is not the recorded run",
@@ -70,8 +94,7 @@ pub(crate) fn replay(args: &ReplayArgs, common: &Common) -> Result<ExitCode, Exi
         });
         let notes = shortened.into_iter().chain(past.iter().filter(|_| until.is_none()).flat_map(Past::notes));
         notes.filter(|_| !common.quiet).for_each(|note| eprintln!("note: {}", broker_types::OneLine(&note)));
-        let is_complete = plan.finish(&spec, first_look, common)?;
-        return Ok(ExitCode::from(if is_complete { run.report.exit_code() } else { INCONCLUSIVE }));
+        return plan.finish(&spec, first_look, common).map(|()| run.report.requirements());
     };
 
     let causes = recorded.causes(&run.report, past.as_ref().map(|past| past.causes(&spec)));
@@ -79,18 +102,15 @@ pub(crate) fn replay(args: &ReplayArgs, common: &Common) -> Result<ExitCode, Exi
     if past.is_some() && bundle.is_none() && typed.is_some() {
         run = spec_on(&Machine::default(), &recorded, typed, None)?.run(&Options::default());
     }
-    super::run::print(&run.report, common, color(common));
-    plan.abandon(first_look, common);
-    report_difference(&recorded, &path, &how, &causes, &run);
-    Ok(ExitCode::from(STALE))
+    super::run::print(&run.report, common);
+    let mut errors = plan.abandon(first_look, common);
+    errors.push(difference_error(&recorded, &path, &how, &causes, &run));
+    Err(Error::Several(errors))
 }
 
-fn read_bundle(path: &Path) -> Result<Arc<Bundle>, ExitCode> {
-    sim_guest::probe().map_err(|why| refuse(&why.to_string()))?;
-    Bundle::read(path).map(Arc::new).map_err(|error| {
-        eprintln!("trial: {}: {error}", path.display());
-        ExitCode::from(INVALID_FILE)
-    })
+fn read_bundle(path: &Path) -> Result<Arc<Bundle>> {
+    sim_guest::probe().map_err(Error::usage)?;
+    Bundle::read(path).map(Arc::new).map_err(|error| Error::invalid_file(path, error))
 }
 
 fn spec_on(
@@ -98,7 +118,7 @@ fn spec_on(
     recorded: &Recorded,
     application: Option<Application>,
     until: Option<Duration>,
-) -> Result<RunSpec, ExitCode> {
+) -> Result<RunSpec> {
     let application = application.map(|application| simulated_application::set_up(application, machine)).transpose()?;
     Ok(RunSpec { machine: machine.clone(), ..recorded.spec(application, until)? })
 }
@@ -119,23 +139,18 @@ fn own_line((verb, path): (&str, &Path), spec: &RunSpec, typed: Option<&Applicat
     format!("{} {verb} {}{flags}{command}", program(), scenarios_program::shell::quote_path(path))
 }
 
-fn report_difference(recorded: &Recorded, path: &Path, how: &str, causes: &[String], run: &Finished) {
-    eprintln!("trial: this is not the recorded run: {how}");
-    for cause in causes {
-        eprintln!("       {}", broker_types::OneLine(cause));
-    }
+fn difference_error(recorded: &Recorded, path: &Path, how: &str, causes: &[String], run: &Finished) -> Error {
+    let mut lines = vec![format!("this is not the recorded run: {how}")];
+    lines.extend(causes.iter().map(|cause| broker_types::OneLine(cause).to_string()));
     if causes.is_empty() || scenarios_program::version::commit() != Some(recorded.commit()) {
-        eprintln!(
-            "       the seed is only valid for the build that wrote {} (commit {})",
-            path.display(),
-            recorded.commit()
-        );
+        let commit = recorded.commit();
+        lines.push(format!("the seed is only valid for the build that wrote {} (commit {commit})", path.display()));
     }
     if recorded.has_guests() && run.report.exit_code() == 0 {
-        eprintln!(
-            "       one seed that passes does not prove a fix; the report of a failure has the line \"Test a fix\""
-        );
+        let advice = "one seed that passes does not prove a fix; the report of a failure has the line \"Test a fix\"";
+        lines.push(advice.to_owned());
     }
+    Error::Stale(lines.join("\n"))
 }
 
 /// Splits `FOLDER@12.3s`.

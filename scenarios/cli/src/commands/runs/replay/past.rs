@@ -1,18 +1,17 @@
 //! The machine of the recorded run, and what could not be made equal to it.
 
 use crate::arguments::BrokerArgs;
-use crate::commands::refuse;
 use crate::inputs::run_folder::{Folder, Recorded, invalid, read_record};
 use reports::guests::listed;
 use scenarios_apache::Apache;
 use scenarios_application::simulated::Application;
 use scenarios_file::{Installation, Software, Tuning};
 use scenarios_host::machine::bundle::Bundle;
-use scenarios_host::machine::variables::{self, Changes};
-use scenarios_host::machine::{Cpu, Differences, MACHINE, Machine, Place, Places, Record, Restored};
+use scenarios_host::machine::variables::Changes;
+use scenarios_host::machine::{Cpu, Differences, MACHINE, Machine, Place, Places, Record, Restored, variables};
+use scenarios_program::{Error, Result};
 use scenarios_spec::RunSpec;
 use std::path::Path;
-use std::process::ExitCode;
 use std::sync::Arc;
 
 enum Files {
@@ -32,7 +31,7 @@ impl Past {
         folder: Folder<'_>,
         recorded: &Recorded,
         application: Option<&mut Application>,
-    ) -> Result<Option<Self>, ExitCode> {
+    ) -> Result<Option<Self>> {
         let record = match folder.bundle {
             Some(bundle) => bundle.record.clone(),
             None if folder.has(MACHINE) => Arc::new(read_record(folder.path)?),
@@ -114,15 +113,15 @@ impl Past {
 }
 
 /// The broker of a bundle. Its Apache Kafka runs only if the user has named its version.
-pub(super) fn software_of_bundle(path: &Path, bundle: &Arc<Bundle>, typed: &BrokerArgs) -> Result<Software, ExitCode> {
+pub(super) fn software_of_bundle(path: &Path, bundle: &Arc<Bundle>, typed: &BrokerArgs) -> Result<Software> {
     let Some(given) = &typed.kafka else { return Ok(Software { is_derived: typed.derive_facts, apache: None }) };
     let packed: Option<Installation> =
         serde_json::from_value(bundle.record.kafka.clone()).map_err(|error| invalid(path, MACHINE, error))?;
-    let packed = packed.ok_or_else(|| refuse("this bundle has no Apache Kafka; remove --kafka"))?;
+    let packed = packed.ok_or_else(|| Error::usage("this bundle has no Apache Kafka; remove --kafka"))?;
 
     let flags = Tuning::from(typed.tuning.clone()).flags();
     if ![&packed.version, &packed.given].contains(&given) || !flags.is_empty() && flags != packed.tuning.flags() {
-        return Err(refuse(&format!(
+        return Err(Error::Usage(format!(
             "a bundle runs Apache Kafka as it was packed; give only --kafka {}",
             packed.version
         )));

@@ -4,29 +4,58 @@ mod runs;
 mod score;
 mod search;
 
-use crate::arguments::{BugsCommand, Common, Format, Progress, wrapped};
-use crate::commands::{VIOLATED, progress};
+use crate::arguments::{Common, Format, Progress};
+use crate::error::Outcome;
+use crate::inputs::jobs::jobs;
 use crate::inputs::selection::{bug_named, selected_bug};
 use broker_types::planted::BUILT_IN;
 use checker::{CheckOutcome, Verdict};
+use clap::Subcommand;
 use reports::CheckLine;
-use reports::text::counted;
-use scenarios_campaign::engine::{Campaign, Done, Ending, Named, Plan, Summary};
+use reports::text::{counted, lines as wrapped};
+use scenarios_campaign::engine::{Done, Ending, InProcessCampaign, Named, Plan, Summary, campaign_json};
+use scenarios_program::Result;
 use scenarios_runner::phases::Options;
 use scenarios_runner::planted_bugs::{PLANTED_BUGS, PlantedBug};
 use serde_json::{Value, json};
 use std::io::Write;
-use std::process::ExitCode;
 use std::sync::Arc;
 
-pub(crate) fn bugs(command: &BugsCommand, common: &Common) -> ExitCode {
-    let done = match command {
-        BugsCommand::List => Ok(list(common)),
-        BugsCommand::Show { id } => bug_named(id).map(|bug| show(PlantedBug::of(bug), common)),
-        BugsCommand::Score(args) => score::score(args, common),
-        BugsCommand::Run { id, seeds } => bug_named(id).and_then(|bug| find(PlantedBug::of(bug), *seeds, common)),
-    };
-    done.unwrap_or_else(|code| code)
+#[derive(Subcommand, Debug, Clone)]
+pub(crate) enum BugsCommand {
+    /// Lists the planted bugs.
+    List,
+    /// Describes one bug.
+    Show {
+        /// The id of the bug: R01, K02, ...
+        id: String,
+    },
+    /// Enables a planted bug and runs its scenario until a check detects the bug.
+    ///
+    /// Uses generated scenarios if no scenario was written for the bug. Exits with 10 if the bug is found, and 0 if
+    /// not.
+    Run {
+        /// The id of the bug: R01, K02, ...
+        id: String,
+        /// The maximum number of runs.
+        #[arg(long, value_name = "N", default_value_t = 100)]
+        #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+        runs: u64,
+    },
+    /// Measures how many generated scenarios and CPU-seconds it takes to find each planted bug.
+    ///
+    /// Exits with 10 if a run fails with no bug enabled.
+    Score(score::ScoreArgs),
+}
+
+pub(crate) fn bugs(command: &BugsCommand, common: &Common) -> Result<Outcome> {
+    match command {
+        BugsCommand::Score(args) => return score::score(args, common),
+        BugsCommand::Run { id, runs } => return find(PlantedBug::of(bug_named(id)?), *runs, common),
+        BugsCommand::List => list(common),
+        BugsCommand::Show { id } => show(PlantedBug::of(bug_named(id)?), common),
+    }
+    Ok(Outcome::Done)
 }
 
 fn value(planted: &PlantedBug) -> Value {
@@ -45,7 +74,7 @@ fn value(planted: &PlantedBug) -> Value {
     })
 }
 
-fn list(common: &Common) -> ExitCode {
+fn list(common: &Common) {
     if common.format == Format::Json {
         outln!("{:#}", Value::Array(PLANTED_BUGS.iter().map(value).collect()));
     } else {
@@ -56,15 +85,14 @@ fn list(common: &Common) -> ExitCode {
     if !BUILT_IN && !common.quiet {
         eprintln!("This build has no planted bugs; `cargo museum run ID` builds one that has them.");
     }
-    ExitCode::SUCCESS
 }
 
-fn show(planted: &PlantedBug, common: &Common) -> ExitCode {
+fn show(planted: &PlantedBug, common: &Common) {
     if common.format == Format::Json {
         let mut value = value(planted);
         value["story"] = json!(planted.story);
         outln!("{value:#}");
-        return ExitCode::SUCCESS;
+        return;
     }
     outln!("{}  {}", planted.bug.id(), planted.title);
     outln!("{} · {}", planted.section, planted.origin);
@@ -79,55 +107,42 @@ fn show(planted: &PlantedBug, common: &Common) -> ExitCode {
         outln!("No scenario was written for it. To search for it with the swarm:");
     }
     outln!("cargo museum run {}", planted.bug.id());
-    ExitCode::SUCCESS
 }
 
 /// Runs the bug's scenario until its check fails with a seed that passes without the bug.
-fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, ExitCode> {
+fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<Outcome> {
     let bug = selected_bug(Some(planted.bug.id()))?;
     let named = match scenarios_file::find(planted.scenario) {
         Some(loaded) => Named { scenario: loaded.scenario, named: planted.scenario.to_owned(), flags: Vec::new() },
         None => Named::swarm(),
     };
-    let plan = Arc::new(Plan {
-        needs_each: false,
-        crash_points: Vec::new(),
-        seed: None,
-        settings: Vec::new(),
-        scenarios: vec![named],
-        campaign: 0,
-        runs: Some(seeds),
-        shard: (0, 1),
-        jobs: crate::commands::campaigns::explore::jobs(None),
-        bug,
-        compare: false,
-    });
+    let plan = Arc::new(Plan { runs: Some(seeds), jobs: jobs(None), bug, compare: false, ..Plan::new(vec![named]) });
     if !common.quiet {
         eprintln!("{} · {} · up to {}", planted.bug.id(), planted.scenario, counted(seeds, "seed"));
     }
-    let (summary, found) = search(&plan, planted.has_scenario().then_some(planted.check), progress(common));
+    let (summary, found) = search(&plan, planted.has_scenario().then_some(planted.check), common.progress());
     match common.format {
         Format::Json => {
-            let mut value = summary.json(&plan, false);
+            let mut value = campaign_json(&plan, &summary);
             value["found"] = json!(found.is_some());
             value["seeds_to_detection"] = json!(found.as_ref().map(|done| done.k + 1));
             outln!("{value:#}");
         }
         _ => print(planted, &summary, found.as_ref(), common),
     }
-    Ok(ExitCode::from(if found.is_some() { VIOLATED } else { 0 }))
+    Ok(if found.is_some() { Outcome::Violation } else { Outcome::Done })
 }
 
 /// Examines runs in order of their numbers until one finds the bug.
 fn search(plan: &Arc<Plan>, check: Option<&str>, progress: Progress) -> (Summary, Option<Done>) {
     let mut summary = Summary::default();
-    for done in Campaign::start(plan.clone()).in_order() {
+    for done in InProcessCampaign::start(plan.clone()).in_order() {
         summary.take(&done);
         if is_found(plan, check, &done) {
             return (summary, Some(done));
         }
         if progress == Progress::Auto {
-            eprint!("\r\x1b[K{} of {} seeds", summary.runs, plan.runs.unwrap_or_default());
+            eprint!("\r\x1b[K{} of {} seeds", summary.runs(), plan.runs.unwrap_or_default());
         }
     }
     (summary, None)
@@ -149,7 +164,7 @@ fn is_found(plan: &Plan, check: Option<&str>, done: &Done) -> bool {
 fn print(planted: &PlantedBug, summary: &Summary, found: Option<&Done>, common: &Common) {
     let id = planted.bug.id();
     let Some(done) = found else {
-        outln!("{id} was not found in {} of {}", counted(summary.runs, "run"), planted.scenario);
+        outln!("{id} was not found in {} of {}", counted(summary.runs(), "run"), planted.scenario);
         return;
     };
     let check = if planted.has_scenario() { planted.check.to_owned() } else { done.check() };
@@ -159,7 +174,7 @@ fn print(planted: &PlantedBug, summary: &Summary, found: Option<&Done>, common: 
         && !common.quiet
     {
         outln!();
-        out!("{}", reports::terminal::render(report, crate::commands::color(common), common.verbose));
+        out!("{}", reports::terminal::render(report, common.is_colored(), common.verbose));
     }
 }
 

@@ -1,10 +1,10 @@
 //! The runs in which `trial bugs score` looks for planted bugs.
 
+use super::score::ScoreArgs;
 use super::search::Draw;
-use crate::arguments::ScoreArgs;
 use broker_types::planted::Bug;
 use scenarios_campaign::engine::{Named, Source, seed_of};
-use scenarios_campaign::sources::verify::Set;
+use scenarios_campaign::sources::verify::ReleaseSuite;
 use scenarios_runner::planted_bugs::PlantedBug;
 use scenarios_spec::RunSpec;
 
@@ -27,7 +27,7 @@ impl Runs {
         }
 
         // The own scenarios come first, because each bug that they find saves many runs.
-        let set = Set::new(&Default::default(), Default::default(), campaign, None);
+        let set = ReleaseSuite::new(&Default::default(), Default::default(), campaign, None);
         let all = || (0..set.needed()).map(|k| set.spec(k));
         let own = all().filter(|spec| !args.without_own && bugs.iter().any(|bug| is_own(*bug, spec)));
         let kept: Vec<_> = own.map(|spec| (spec, true)).chain(all().map(|spec| (spec, false))).collect();

@@ -2,22 +2,52 @@
 
 use super::runs::Runs;
 use super::search::{Outcome, Score, Scores};
-use crate::arguments::{Common, Format, Progress, ScoreArgs};
-use crate::commands::{VIOLATED, progress};
+use crate::arguments::values::{parse_seed, parse_time};
+use crate::arguments::{Common, Format, Progress};
+use crate::error;
+use crate::inputs::jobs::jobs;
 use crate::inputs::selection::{bug_named, selected_bug};
 use broker_types::planted::Bug;
 use checker::Verdict;
+use clap::Args;
 use reports::text::counted;
+use scenarios_program::Result;
 use scenarios_runner::bench::real_time;
 use scenarios_runner::planted_bugs::PlantedBug;
 use serde_json::{Value, json};
 use std::io::Write;
-use std::process::ExitCode;
+use std::num::NonZeroUsize;
+
+#[derive(Args, Debug, Clone)]
+pub(crate) struct ScoreArgs {
+    /// The ids of the bugs. Default: all.
+    #[arg(value_name = "ID")]
+    pub(crate) ids: Vec<String>,
+    /// The maximum number of runs for each bug.
+    #[arg(long, value_name = "N", default_value_t = 300)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) runs: u64,
+    /// Uses the release suite of `trial verify` instead of generated scenarios.
+    #[arg(long, conflicts_with = "runs")]
+    pub(crate) verify: bool,
+    /// Leaves out the scenario that was written for each bug.
+    #[arg(long, requires = "verify")]
+    pub(crate) without_own: bool,
+    /// Starts no more runs after this time, such as `10m`.
+    #[arg(long, value_parser = parse_time)]
+    pub(crate) time: Option<std::time::Duration>,
+    /// The number from which the seeds of all runs are derived. Change it to test different seeds.
+    #[arg(long, value_parser = parse_seed, default_value = "0", env = "TRIAL_CAMPAIGN")]
+    pub(crate) campaign: u64,
+    /// The number of parallel runs. Default: the number of available cores.
+    #[arg(long, env = "TRIAL_JOBS")]
+    pub(crate) jobs: Option<NonZeroUsize>,
+}
 
 /// The number of draws between two lines of progress.
 const PROGRESS_EVERY: u64 = 25;
 
-pub(super) fn score(args: &ScoreArgs, common: &Common) -> Result<ExitCode, ExitCode> {
+pub(super) fn score(args: &ScoreArgs, common: &Common) -> Result<error::Outcome> {
     let named = args.ids.iter().map(|id| bug_named(id)).collect::<Result<Vec<_>, _>>()?;
     let bugs = if named.is_empty() { Bug::ALL } else { &named };
     selected_bug(Some(bugs[0].id()))?;
@@ -29,8 +59,8 @@ pub(super) fn score(args: &ScoreArgs, common: &Common) -> Result<ExitCode, ExitC
         let has_time = time.is_none_or(|time| real_time().saturating_sub(start) < time);
         has_time.then(|| shared.run(k, bugs))?
     };
-    let is_shown = progress(common) != Progress::None;
-    let scores = Scores::search(bugs, crate::commands::campaigns::explore::jobs(args.jobs), draw, |scores| {
+    let is_shown = common.progress() != Progress::None;
+    let scores = Scores::search(bugs, jobs(args.jobs), draw, |scores| {
         if is_shown {
             print_progress(scores, &runs);
         }
@@ -40,7 +70,7 @@ pub(super) fn score(args: &ScoreArgs, common: &Common) -> Result<ExitCode, ExitC
         _ => print(&scores, &runs),
     }
     let has_failed = scores.unusable.iter().any(|(_, clean)| clean.verdict != Some(Verdict::Inconclusive));
-    Ok(ExitCode::from(if has_failed { VIOLATED } else { 0 }))
+    Ok(if has_failed { error::Outcome::Violation } else { error::Outcome::Done })
 }
 
 /// Prints the results of the last draw.

@@ -1,11 +1,10 @@
 //! `trial scenario list`.
 
 use crate::arguments::{Common, Format};
-use crate::commands::NOTHING_SELECTED;
 use reports::text::counted;
 use scenarios_file::CatalogEntry;
+use scenarios_program::{Error, Result};
 use std::io::Write;
-use std::process::ExitCode;
 
 /// The folders whose scenarios answer a user's question, in the order of the list. The others test our own code.
 const FOR_USERS: [&str; 12] = [
@@ -24,7 +23,7 @@ const FOR_USERS: [&str; 12] = [
 ];
 const REGRESSIONS: &str = "regressions";
 
-pub(crate) fn list(folder: Option<&str>, tags: &[String], common: &Common) -> ExitCode {
+pub(crate) fn list(folder: Option<&str>, tags: &[String], common: &Common) -> Result<()> {
     let mut entries = scenarios_file::list_catalog();
     let mut folders: Vec<String> = entries.iter().map(|entry| folder_of(entry).to_owned()).collect();
     folders.sort_by_key(|name| (FOR_USERS.iter().position(|first| first == name).unwrap_or(usize::MAX), name.clone()));
@@ -35,12 +34,14 @@ pub(crate) fn list(folder: Option<&str>, tags: &[String], common: &Common) -> Ex
             && (tags.is_empty() || entry.tags.iter().any(|tag| tags.contains(tag)))
     });
     if entries.is_empty() {
-        eprintln!("trial: no scenario has this folder and tag; the folders are {}", folders.join(", "));
-        return ExitCode::from(NOTHING_SELECTED);
+        return Err(Error::NothingSelected(format!(
+            "no scenario has this folder and tag; the folders are {}",
+            folders.join(", ")
+        )));
     }
     if common.format == Format::Json {
         outln!("{:#}", serde_json::to_value(&entries).unwrap_or_default());
-        return ExitCode::SUCCESS;
+        return Ok(());
     }
 
     let selected = entries.len();
@@ -64,7 +65,7 @@ pub(crate) fn list(folder: Option<&str>, tags: &[String], common: &Common) -> Ex
     if hidden > 0 && !common.quiet {
         eprintln!("\n`trial scenario list {REGRESSIONS}` has {} of former bugs.", counted(hidden, "more scenario"));
     }
-    ExitCode::SUCCESS
+    Ok(())
 }
 
 fn folder_of(entry: &CatalogEntry) -> &str {

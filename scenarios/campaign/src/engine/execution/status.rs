@@ -1,7 +1,6 @@
 //! The progress of a campaign on stderr.
 
-use crate::arguments::Progress;
-use scenarios_campaign::engine::Summary;
+use crate::engine::{Progress, Record, Summary};
 use std::io::Write;
 use std::time::{Duration, Instant};
 
@@ -9,7 +8,7 @@ use std::time::{Duration, Instant};
 const PLAIN_EVERY: Duration = Duration::from_secs(30);
 
 /// The status line of a campaign.
-pub(super) struct Status {
+pub(in crate::engine) struct Status {
     progress: Progress,
     runs: Option<u64>,
     time: Option<Duration>,
@@ -20,25 +19,33 @@ pub(super) struct Status {
 
 #[expect(clippy::disallowed_methods, reason = "status and time limit use real time")]
 impl Status {
-    pub(super) fn new(progress: Progress, runs: Option<u64>, time: Option<Duration>) -> Self {
+    pub(in crate::engine) fn new(progress: Progress, runs: Option<u64>, time: Option<Duration>) -> Self {
         Status { progress, runs, time, started: Instant::now(), printed: Duration::ZERO, signal: None }
     }
 
-    pub(super) fn is_over(&self) -> bool {
+    pub(in crate::engine) fn is_over(&self) -> bool {
         self.time.is_some_and(|time| self.started.elapsed() >= time)
     }
 
-    /// Whether the campaign has taken so long that its reader should not wait for the summary.
-    pub(super) fn is_long(&self) -> bool {
-        self.progress != Progress::None && self.started.elapsed() >= PLAIN_EVERY
+    /// A long campaign can be killed before its summary, so its progress names each new kind of failure in one line.
+    pub(in crate::engine) fn announce(&self, record: &Record, before: &Summary) {
+        let is_long = self.progress != Progress::None && self.started.elapsed() >= PLAIN_EVERY;
+        if let Some(problem) = &record.problem
+            && is_long
+            && record.is_open_failure()
+            && !before.failures.contains_key(&record.signature(problem))
+        {
+            self.clear();
+            eprintln!("found {} · {}: {}", record.scenario, problem.check, record.reproduce);
+        }
     }
 
     /// The time since the first call, which follows the signal.
-    pub(super) fn since_signal(&mut self) -> Duration {
+    pub(in crate::engine) fn since_signal(&mut self) -> Duration {
         self.signal.get_or_insert_with(Instant::now).elapsed()
     }
 
-    pub(super) fn print(&mut self, summary: &Summary) {
+    pub(in crate::engine) fn print(&mut self, summary: &Summary) {
         let elapsed = self.started.elapsed();
         let live = match self.progress {
             Progress::None => return,
@@ -55,7 +62,7 @@ impl Status {
         let _ = err.flush();
     }
 
-    pub(super) fn clear(&self) {
+    pub(in crate::engine) fn clear(&self) {
         if self.progress == Progress::Auto {
             eprint!("\r\x1b[K");
         }
@@ -63,7 +70,7 @@ impl Status {
 }
 
 fn line(summary: &Summary, runs: Option<u64>, time: Option<Duration>, elapsed: Duration) -> String {
-    let done = summary.runs;
+    let done = summary.runs();
     let ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX).max(1);
     let tenths = done * 10_000 / ms;
     let of = runs.map(|runs| format!(" of {runs}")).unwrap_or_default();
@@ -93,7 +100,8 @@ mod tests {
 
     #[test]
     fn the_status_line_has_rate_and_remaining_time() {
-        let summary = Summary { runs: 50, ..Summary::default() };
+        let mut summary = Summary::default();
+        (0..50).for_each(|k| summary.add(&Record { k, ..Record::default() }));
         let text = |runs, time| line(&summary, runs, time, Duration::from_secs(10));
         assert_eq!(text(Some(200), None), "50 of 200 runs · 5.0/s · no failures · 30 s left");
         assert_eq!(text(None, Some(Duration::from_secs(100))), "50 runs · 5.0/s · no failures · 1 min 30 s left");

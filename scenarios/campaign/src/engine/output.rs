@@ -1,0 +1,45 @@
+//! What the user wants to see of a command.
+
+use clap::ValueEnum;
+use std::path::Path;
+
+#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Format {
+    /// A human-readable report.
+    Text,
+    /// One JSON value.
+    Json,
+    /// JUnit XML, with a test case for each guarantee in each scenario. Only for `run`, `serve` and campaigns.
+    Junit,
+    /// Annotations and a job summary for GitHub Actions. Only for `run`, `serve` and campaigns.
+    Github,
+}
+
+#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Progress {
+    /// A live status line on a terminal, otherwise periodic log lines.
+    Auto,
+    /// Periodic log lines.
+    Plain,
+    None,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Output {
+    pub format: Format,
+    /// [`Progress::Auto`] only if stderr is a terminal.
+    pub progress: Progress,
+    pub quiet: bool,
+}
+
+impl Output {
+    /// The folder for a campaign's page and failing runs. A quiet command without `--out` writes neither.
+    pub(super) fn folder(self, out: Option<&Path>) -> Option<&Path> {
+        (out.is_some() || !self.quiet).then(|| out_folder(out))
+    }
+}
+
+/// The folder of `--out`, or its default.
+pub fn out_folder(out: Option<&Path>) -> &Path {
+    out.unwrap_or(Path::new("target/trial"))
+}

@@ -1,0 +1,162 @@
+//! Prints the results of a campaign, and writes its page.
+
+use super::{Done, Ending, Results, Summary};
+use crate::engine::{Format, Identity, Kind, Output};
+use checker::{RequirementKind, Requirements};
+use reports::text::{counted, list};
+use reports::verify::Verification;
+use reports::{CampaignReport, RunReport, campaign, experiments};
+use scenarios_program::{Error, Result, secrets};
+use serde_json::Value;
+use std::io::Write;
+use std::path::Path;
+use std::time::Duration;
+
+impl Results {
+    /// Prints `report`, and saves it as `page`. Returns the requirements of the verdict, and adds to `errors`.
+    pub(in crate::engine) fn publish(
+        &self,
+        report: CampaignReport,
+        page: Option<&Path>,
+        output: Output,
+        errors: &mut Vec<Error>,
+    ) -> Requirements {
+        let (printed, html, requirements) = match &self.parts {
+            _ if self.plan.kind() == Kind::Fixes => return self.print_fixes(&report, output),
+            Some(parts) => {
+                let verification = parts.verdict(&self.plan, &self.summary, report);
+                let printed = self.print_verification(&verification, output);
+                (printed, page.map(|_| verification.page()), verification.campaign.requirements())
+            }
+            None => {
+                let html = page.map(|_| reports::campaign_page(&title(&self.plan), &report));
+                (self.print(&report, output.format), html, report.requirements())
+            }
+        };
+
+        errors.extend(printed.err());
+        errors.extend(page.zip(html).and_then(|(path, html)| save_page(path, &html, output).err()));
+        requirements
+    }
+
+    fn print(&self, report: &CampaignReport, format: Format) -> Result<()> {
+        match format {
+            Format::Json => {
+                let mut json = self.json();
+                report.add_verdict_to(&mut json);
+                outln!("{json:#}");
+            }
+            Format::Text => out!("{}", campaign::text(report)),
+            Format::Junit | Format::Github => return print_for_ci(report, format),
+        }
+        Ok(())
+    }
+
+    fn print_verification(&self, verification: &Verification, output: Output) -> Result<()> {
+        match output.format {
+            Format::Json => {
+                // The scenarios do not take turns, so only their names show what has run.
+                let has_no_run = |name: &&String| {
+                    *name != crate::sources::swarm::NAME && !verification.campaign.scenarios.contains_key(*name)
+                };
+                let mut json = self.json();
+                json["scenarios_without_run"] =
+                    Value::from_iter(self.plan.scenarios.iter().filter(has_no_run).cloned());
+                outln!("{:#}", verification.json(&json));
+            }
+            Format::Junit | Format::Github => {
+                let mut report = verification.campaign.clone();
+                report.remarks.extend(verification.changes.as_ref().map(|changes| changes.sentence("The runs")));
+                return print_for_ci(&report, output.format);
+            }
+            Format::Text if output.quiet => outln!("{}", verification.headline()),
+            Format::Text => out!("{}", verification.text()),
+        }
+        Ok(())
+    }
+
+    /// A test of fixes expects failing runs, so it needs only that all its runs took place.
+    fn print_fixes(&self, report: &CampaignReport, output: Output) -> Requirements {
+        let runs = self.summary.runs();
+        let (shard, of) = self.plan.shard;
+        let lacking = report.requirements().into_iter().filter(|listed| listed.name == "shards");
+        let mut requirements: Requirements = lacking.collect();
+
+        if !requirements.is_empty() {
+            requirements.gaps().iter().for_each(|gap| eprintln!("{gap}"));
+        } else if of > 1 && !output.quiet {
+            eprintln!("Shard {shard} of {of} has {}. `trial merge` compares the fixes.", counted(runs, "run"));
+        } else if of == 1 && !self.is_interrupted {
+            let (before, tested) = self.fix_runs.experiments(&self.plan);
+            match output.format {
+                Format::Json => outln!("{:#}", experiments::json(&before, &tested)),
+                _ => outln!("{}", experiments::text(&before, &tested)),
+            }
+        }
+        requirements.add(RequirementKind::Runs.held("runs", runs));
+        requirements
+    }
+}
+
+/// Prints a single run for a CI server, as a campaign of that run. `folder` has its files.
+///
+/// # Errors
+/// The summary of a GitHub job cannot be written.
+pub fn publish_run(report: &RunReport, folder: Option<&Path>, took: Duration, format: Format) -> Result<()> {
+    let done = Done {
+        k: 0,
+        scenario: report.scenario.clone(),
+        seed: report.seed,
+        ending: Ending::Judged(Box::new(report.clone())),
+        compared: None,
+        command: report.reproduce.clone(),
+        took,
+    };
+    let mut summary = Summary::default();
+    summary.take(&done);
+    let folders = folder.map(|folder| (done.signature(), folder.display().to_string())).into_iter().collect();
+    print_for_ci(&summary.report(&folders, false), format)
+}
+
+fn print_for_ci(report: &CampaignReport, format: Format) -> Result<()> {
+    if format == Format::Junit {
+        out!("{}", campaign::junit(report));
+        return Ok(());
+    }
+    // `out!` would escape these commands.
+    let _ = std::io::stdout().write_all(secrets::known().hide(&campaign::github_annotations(report)).as_bytes());
+
+    // Outside GitHub Actions, the summary of the job goes to stdout.
+    let summary = campaign::github_summary(report);
+    let Some(file) = std::env::var_os("GITHUB_STEP_SUMMARY").filter(|file| !file.is_empty()) else {
+        out!("{summary}");
+        return Ok(());
+    };
+    let opened = std::fs::OpenOptions::new().create(true).append(true).open(&file);
+    let written = opened.and_then(|mut opened| opened.write_all(secrets::known().hide(&summary).as_bytes()));
+    written.map_err(|error| Error::cannot_write(file, error))
+}
+
+/// What a campaign was about, for its page.
+fn title(plan: &Identity) -> String {
+    let settings: Vec<String> = plan.compared.iter().map(|(setting, _)| setting.clone()).collect();
+    match &plan.scenarios[..] {
+        [first, ..] if !settings.is_empty() => format!("{first} with {}", list(&settings)),
+        few @ ([_] | [_, _] | [_, _, _]) => list(few),
+        many => counted(many.len() as u64, "scenario"),
+    }
+}
+
+fn save_page(path: &Path, html: &str, output: Output) -> Result<()> {
+    let created = path.parent().map_or(Ok(()), std::fs::create_dir_all);
+    let written = created.and_then(|()| std::fs::write(path, &*secrets::known().hide(html)));
+    written.map_err(|error| Error::cannot_write(path, error))?;
+
+    match output.format {
+        _ if output.quiet => {}
+        Format::Text => outln!("Look closer  {}", path.display()),
+        // A program reads stdout.
+        _ => eprintln!("Look closer  {}", path.display()),
+    }
+    Ok(())
+}
