@@ -5,7 +5,7 @@
 //! - [`converged`] checks the state of the cluster after all faults.
 //! - [`check_recorded_history`] checks a recorded history, also from other clusters.
 //!
-//! Each returns one [`CheckResult`] per check of [`CHECKS`]. [`verdict`] combines them.
+//! Each returns one [`CheckResult`] per check of [`CHECKS`]. [`Requirements`] combines them into a verdict.
 //!
 //! docs/HOW-IT-WORKS.md states the five rules that separate a legal loss from a bug. The sections below add the
 //! details.

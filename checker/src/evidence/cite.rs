@@ -55,17 +55,17 @@ pub fn partition(name: String) -> String {
     name
 }
 
-pub fn group<T: Display>(name: T) -> T {
+pub(crate) fn group<T: Display>(name: T) -> T {
     with(|facts| _ = facts.groups.insert(name.to_string()));
     name
 }
 
-pub fn transactional_id<T: Display>(name: T) -> T {
+pub(crate) fn transactional_id<T: Display>(name: T) -> T {
     with(|facts| _ = facts.transactional_ids.insert(name.to_string()));
     name
 }
 
-pub fn error(code: ErrorCode) -> &'static str {
+pub(crate) fn error(code: ErrorCode) -> &'static str {
     error_name(code.name())
 }
 

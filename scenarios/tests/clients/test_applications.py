@@ -7,7 +7,7 @@ import sys
 
 import pytest
 from testbed import KAFKA_LIBS, run
-from trials import COPIES, EXAMPLES, MISTAKES, ROOT, long, rate, trial
+from trials import EXAMPLES, MISTAKES, ROOT, long, rate, trial
 
 
 @functools.cache
