@@ -65,11 +65,11 @@ for part in "$@"; do
       cp "$root/scenarios/examples/tests/test_failover.py" own
       (
         cd own && ../venv/bin/pytest -q
-        ../venv/bin/trial hunt --fail-fast --copies orders:invoices --expect at-least-once -- ../venv/bin/python billing.py >found || true
+        ../venv/bin/trial hunt --real-time --fail-fast --copies orders:invoices --expect at-least-once -- ../venv/bin/python billing.py >found || true
         grep 'The application lost records' found
         # shellcheck source=/dev/null
         . ../venv/bin/activate
-        trial hunt --simulated --fail-fast --copies orders:invoices --expect at-least-once -- python billing.py >found || true
+        trial hunt --fail-fast --copies orders:invoices --expect at-least-once -- python billing.py >found || true
         again=$(grep -m 1 -o 'trial run .*' found)
         sh -c "$again" >first || true
         sh -c "$again" >second || true
@@ -77,10 +77,10 @@ for part in "$@"; do
         diff <(grep '^Fingerprint' first) <(grep '^Fingerprint' second)
 
         # A check of the user's own, and a system.
-        trial hunt --simulated --runs 1 --feed orders --check 'echo wrong; false' -- python billing.py >found 2>&1 || true
+        trial hunt --runs 1 --feed orders --check 'echo wrong; false' -- python billing.py >found 2>&1 || true
         grep 'The check failed.*wrong' found
         postgres=$(printf ':%s' /usr/lib/postgresql/*/bin)
-        env PATH="$(printenv PATH)$postgres" trial hunt --simulated --runs 1 --feed orders --system "$root/scenarios/examples/shop/shop.toml"
+        env PATH="$(printenv PATH)$postgres" trial hunt --runs 1 --feed orders --system "$root/scenarios/examples/shop/shop.toml"
       )
       TRIAL=$work/venv/bin/trial BROKER=$work/venv/bin/broker "$root/.ci/clients.sh" --pytest \
         "$root/scenarios/tests/clients/test_manual.py" -k TUTORIAL

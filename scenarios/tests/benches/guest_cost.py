@@ -1,4 +1,4 @@
-"""What `trial hunt --simulated` costs, beside a hunt in real time."""
+"""What `trial hunt` costs, beside a hunt in real time."""
 
 import re
 import sys
@@ -24,7 +24,7 @@ def guest_cost(folder: Path) -> None:
     waits = "from confluent_kafka import Consumer; import os; " \
         "c = Consumer({'bootstrap.servers': os.environ['KAFKA_BOOTSTRAP_SERVERS'], 'group.id': 'g'}); c.subscribe(['t']); c.poll(300)"
     print_table({
-        "seconds for a hunt of 50 runs": [seconds("hunt", "--simulated", *hunt), seconds("hunt", *hunt)],
+        "seconds for a hunt of 50 runs": [seconds("hunt", *hunt), seconds("hunt", "--real-time", *hunt)],
         "seconds for a consumer's timeout of five minutes":
             [seconds("run", "calm.toml", "--topic", "t", "--", sys.executable, "-c", waits), None],
-    }, "`--simulated` | real time")
+    }, "simulated | `--real-time`")

@@ -1,7 +1,7 @@
 # Stores each record of the topic `orders` in PostgreSQL, and counts its deliveries in Valkey:
 #
 #   ./build DIR postgres valkey python
-#   trial hunt --simulated --compose compose.yaml --images DIR/oci --feed orders --check 'python check.py'
+#   trial hunt --compose compose.yaml --images DIR/oci --feed orders --check 'python check.py'
 #
 # check.py needs a python with psycopg. store.py lists the values of MISTAKE.
 name: orders
