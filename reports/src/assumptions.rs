@@ -10,7 +10,6 @@ const SHOWN: usize = 4;
 
 /// A value that the user did not choose, or a search that did not take place. In a sorted list, the decisive ones come first.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Assumption {
     /// False if it can change the answer.
     pub is_minor: bool,
@@ -21,7 +20,6 @@ pub struct Assumption {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum AssumptionKind {
     /// The files of `--config` do not show a value of the real cluster.
     Unknown,
@@ -35,13 +33,11 @@ pub enum AssumptionKind {
 }
 
 impl AssumptionKind {
-    #[doc(hidden)]
     #[must_use]
     pub fn decisive(self, text: String) -> Assumption {
         Assumption { is_minor: false, kind: self, text }
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn minor(self, text: String) -> Assumption {
         Assumption { is_minor: true, kind: self, text }
@@ -49,7 +45,6 @@ impl AssumptionKind {
 }
 
 /// A timer whose default in a scenario is shorter than its default in production.
-#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ShortTimer {
     /// Its name in a scenario file.

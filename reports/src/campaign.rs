@@ -79,7 +79,6 @@ pub struct CampaignReport {
     /// Those of all runs, sorted.
     pub assumptions: Vec<crate::Assumption>,
     /// See [`CampaignReport::requirements`].
-    #[doc(hidden)]
     pub requirements: checker::Requirements,
 }
 
@@ -106,7 +105,6 @@ impl CampaignReport {
 
 /// The cases that were not judged in all runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default, serde::Serialize)]
-#[non_exhaustive]
 pub struct NotJudged {
     /// The number of runs with any.
     pub runs: u64,

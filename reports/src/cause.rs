@@ -84,7 +84,6 @@ pub fn documented_reason(report: &RunReport) -> Option<Reason> {
 }
 
 /// That rule as a sentence, with advice.
-#[doc(hidden)]
 #[must_use]
 pub fn documented_rule(report: &RunReport) -> Option<String> {
     let reason = documented_reason(report)?;

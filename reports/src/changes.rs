@@ -55,7 +55,6 @@ fn listed(names: &[String]) -> String {
 
 impl Changes {
     /// Takes what has run. The places are numbered after the methods, and the removed sides after the places.
-    #[doc(hidden)]
     #[must_use]
     pub fn after(self, numbers: &BTreeSet<usize>) -> Self {
         let [first_place, first_removed] = self.first_numbers();
@@ -73,7 +72,6 @@ impl Changes {
     }
 
     /// The reverse of [`Self::after`].
-    #[doc(hidden)]
     pub fn numbers(&self) -> impl Iterator<Item = usize> {
         let [first_place, first_removed] = self.first_numbers();
         let places = self.reached.iter().map(move |index| index + first_place);

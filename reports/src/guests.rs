@@ -12,7 +12,6 @@ const NAMED: usize = 5;
 /// The instances of a command in one run.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Guests {
     pub instances: u32,
     /// A thread was switched out after seconds of real time, so the same seed can give another run.
@@ -108,7 +107,6 @@ impl Guests {
 
 impl Inputs {
     /// The part of [`Inputs::changes`] that the user has typed.
-    #[doc(hidden)]
     pub fn typed_changes(&self, later: &Inputs) -> Vec<String> {
         let command = (self.command != later.command).then(|| "the command has changed".to_owned());
         let check = (self.check != later.check).then(|| "the check has changed".to_owned());
@@ -141,7 +139,6 @@ impl Inputs {
 }
 
 /// A phrase with the first of some names. `None` if there are none.
-#[doc(hidden)]
 pub fn listed<'a>(what: &str, names: impl IntoIterator<Item = &'a String>) -> Option<String> {
     let mut names = names.into_iter().map(String::as_str).fuse();
     let first: Vec<&str> = names.by_ref().take(NAMED).collect();

@@ -7,7 +7,6 @@ use std::time::Duration;
 /// Each part is missing unless the fault has one. Nodes and links are fields of the fault itself.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Hit {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<Client>,
@@ -29,7 +28,6 @@ pub struct Hit {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Client {
     /// The host of one of the scenario's own clients.
     Workload(String),

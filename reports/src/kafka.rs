@@ -18,7 +18,6 @@ const MAX_LINE_CHARS: usize = 1000;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Kafka {
     pub version: String,
     /// A hash of the names and the contents of the jars.
@@ -37,11 +36,9 @@ pub struct Kafka {
     /// With the agent, and a patch or an older version to compare with.
     pub changes: Option<Changes>,
     /// With `--record-branches`, the hashes of those that the nodes have reached.
-    #[doc(hidden)]
     #[serde(skip)]
     pub branches: Vec<u32>,
     /// With `--mutant`, the agent's numbers for the sides of conditions and the calls that the nodes have reached.
-    #[doc(hidden)]
     #[serde(skip)]
     pub sides: Vec<u32>,
     /// The probes that found no target. `None` without the agent.

@@ -13,7 +13,6 @@ pub const KNOWN: &str = "known: ";
 /// What a gate has decided about a kind, from the mildest to the worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Standing {
     Accepted,
     Old,
@@ -109,7 +108,6 @@ fn is_error(word: &str) -> bool {
 }
 
 /// The kind that a line of `--accept` stands for. Releases up to 0.3.0 took any name in capitals for an error.
-#[doc(hidden)]
 #[must_use]
 pub fn without_names(kind: &str) -> String {
     let Some((check, symptom)) = kind.split_once(": ").filter(|(check, _)| CheckInfo::find(check).is_some()) else {
@@ -179,7 +177,6 @@ pub fn kinds_of(report: &RunReport) -> BTreeMap<String, bool> {
 }
 
 /// The first line of evidence for each of those kinds.
-#[doc(hidden)]
 #[must_use]
 pub fn examples_of(report: &RunReport) -> BTreeMap<String, String> {
     let line = |violation: &Violation| format!("{:.300}", violation.evidence.first().unwrap_or(&violation.guarantee));

@@ -35,7 +35,6 @@ pub mod live;
 mod not_judged;
 mod observations;
 mod outages;
-#[doc(hidden)]
 pub mod playground;
 mod printable;
 pub mod reach;

@@ -10,7 +10,6 @@ pub fn script(own: &[&str]) -> String {
 }
 
 /// Fills the template of the page.
-#[doc(hidden)]
 pub fn index(template: &'static str, engine: &str, lessons: &str) -> String {
     crate::html::fill(template, &[("engine", &engine), ("lessons", &lessons)])
 }
@@ -28,7 +27,6 @@ pub fn step(timeline: &Timeline, index: usize) -> Option<(u64, String)> {
 }
 
 /// The sentence of a harm, followed by its causes.
-#[doc(hidden)]
 pub fn with_causes(entry: &crate::account::Entry) -> String {
     format!("{} {}", entry.sentence, entry.causes_text()).trim_end().to_owned()
 }

@@ -55,7 +55,6 @@ impl RunReport {
     }
 
     /// Derives the verdict and its reasons from the checks and from [`crate::Timeline::requirements`].
-    #[doc(hidden)]
     pub fn conclude(&mut self) {
         let evidence = self.evidence();
         self.verdict = evidence.verdict();
@@ -137,20 +136,15 @@ fn as_sentence(phrase: &str) -> String {
 
 impl CampaignReport {
     /// Why a kind of fault was not tested. These phrases continue "These kinds of fault".
-    #[doc(hidden)]
     pub const NEVER_AT_WORK: &str = "never met unfinished work";
-    #[doc(hidden)]
     pub const NEVER_EFFECTIVE: &str = "never had an effect";
     /// Why a guarantee was not tested.
-    #[doc(hidden)]
     pub const NO_CASE: &str = "had no case to check";
 
     /// The requirement that the simulation passes the self-tests of its determinism.
-    #[doc(hidden)]
     pub const SELF_TESTS: &str = "self-tests";
 
     /// Adds requirements, and derives [`CampaignReport::gaps`] again.
-    #[doc(hidden)]
     pub fn require(&mut self, requirements: impl IntoIterator<Item = Requirement>) {
         self.requirements.extend(requirements);
 
@@ -161,7 +155,6 @@ impl CampaignReport {
     }
 
     /// Lets a pass need a case of these guarantees.
-    #[doc(hidden)]
     pub fn require_cases(&mut self, checks: &[&str]) {
         checks.iter().for_each(|check| self.requirements.set(Guarantee.missing(check, Self::NO_CASE)));
         self.require([]);
@@ -188,7 +181,6 @@ impl CampaignReport {
     }
 
     /// Adds the verdict and its requirements to the JSON of the campaign.
-    #[doc(hidden)]
     pub fn add_verdict_to(&self, json: &mut Value) {
         json["verdict"] = verdict_word(self.exit_code()).into();
         json["requirements"] = json!(self.requirements());
@@ -223,7 +215,6 @@ impl CampaignReport {
 }
 
 /// `2 guarantees had no case to check: duplicate, lost-write.`
-#[doc(hidden)]
 #[must_use]
 pub fn guarantees_without_case(checks: &[&str]) -> String {
     let names = if checks.len() <= NAMED { format!(": {}", checks.join(", ")) } else { String::new() };
@@ -231,7 +222,6 @@ pub fn guarantees_without_case(checks: &[&str]) -> String {
 }
 
 /// The verdict of a campaign with this exit code.
-#[doc(hidden)]
 #[must_use]
 pub fn verdict_word(exit_code: u8) -> &'static str {
     match exit_code {

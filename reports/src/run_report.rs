@@ -134,7 +134,6 @@ impl From<&CheckResult> for CheckLine {
 
 impl RunReport {
     /// Whether a part of the run or of its checks is missing.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_cut_short(&self) -> bool {
         self.timeline.context.incomplete.is_some()

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 
 /// Settings of the cluster. A time is 0 if it is unknown.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Scenery {
     pub racks: BTreeMap<NodeId, String>,
     /// `broker.session.timeout.ms`.

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 /// The longer one sorts last.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Slow {
     pub took_ms: u64,
     /// The subject of a sentence: `the recovery`.
@@ -14,7 +13,6 @@ pub struct Slow {
 }
 
 impl Slow {
-    #[doc(hidden)]
     #[must_use]
     pub fn new(what: &str, took: Duration) -> Self {
         Slow { took_ms: took.as_millis() as u64, what: what.to_owned() }

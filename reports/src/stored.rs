@@ -27,7 +27,6 @@ struct Header {
 
 /// Why a stored run cannot be read.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum ReadError {
     UnknownVersion(u32),
     TooLarge,

@@ -84,7 +84,6 @@ const NARROWEST: usize = 60;
 static WIDTH: AtomicUsize = AtomicUsize::new(COLUMNS);
 
 /// Wraps all further text of this process for a terminal with this many columns.
-#[doc(hidden)]
 pub fn fit_terminal(columns: usize) {
     WIDTH.store(columns.clamp(NARROWEST, COLUMNS), Ordering::Relaxed);
 }
@@ -94,7 +93,6 @@ pub(crate) fn width() -> usize {
 }
 
 /// A seed as `--seed` reads it: a small one in decimal, any other as 16 hex digits.
-#[doc(hidden)]
 #[must_use]
 pub fn seed(seed: u64) -> String {
     if seed < 1_000_000_000 { seed.to_string() } else { format!("{seed:016x}") }
@@ -115,7 +113,6 @@ pub fn labeled(label: &str, text: &str, indent: usize) -> String {
 }
 
 /// Breaks a text into lines of at most `width` columns.
-#[doc(hidden)]
 #[must_use]
 pub fn lines(text: &str, width: usize) -> Vec<String> {
     let words = Vec::from_iter(text.split_whitespace()).join(" ");

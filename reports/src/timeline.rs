@@ -31,7 +31,6 @@ pub struct Timeline {
     /// What clients did, in order.
     pub history: History,
     /// The slow and failed requests of clients, in order of their start. Empty in releases up to 0.4.0.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub client_delays: Vec<crate::account::Delay>,
     /// Faults, in order of their start.
@@ -55,10 +54,8 @@ pub struct Timeline {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub application: Vec<String>,
     /// Those of its sentences that a summary of a failure must not leave out.
-    #[doc(hidden)]
     pub caveats: Vec<String>,
     /// The kinds of fault that had an effect while an application had unfinished work. Only campaigns keep them.
-    #[doc(hidden)]
     #[serde(skip)]
     pub met_work: Option<Vec<String>>,
     /// The command, if it ran inside the simulated world.
@@ -95,7 +92,6 @@ pub struct Timeline {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub slow: Vec<crate::Slow>,
     /// What the run has waited for after its faults, in order, and for how long.
-    #[doc(hidden)]
     #[serde(skip)]
     pub last_waits: Vec<(&'static str, Duration)>,
     /// See [`crate::RunReport::account`].
@@ -244,7 +240,6 @@ pub struct Lag {
 }
 
 impl Timeline {
-    #[doc(hidden)]
     pub fn assume(&mut self, assumption: crate::Assumption) {
         if let Err(index) = self.assumptions.binary_search(&assumption) {
             self.assumptions.insert(index, assumption);

@@ -17,7 +17,6 @@ const RARE: u32 = 64;
 /// What a message is for.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum MessageKind {
     Produce,
     /// By a consumer or a follower.
@@ -75,7 +74,6 @@ pub struct Traffic {
 }
 
 /// The broker that a client uses for a partition, from a given time on.
-#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Route {
     pub at_us: u64,
@@ -145,7 +143,6 @@ impl Traffic {
         if self.routes.len() < MOST_ROUTES { &self.routes } else { &[] }
     }
 
-    #[doc(hidden)]
     pub fn add_route(&mut self, route: Route) {
         if self.routes.len() < MOST_ROUTES {
             self.routes.push(route);
@@ -153,7 +150,6 @@ impl Traffic {
     }
 
     /// Sets `broker.heartbeat.interval.ms`, so that a single missing heartbeat is noticed.
-    #[doc(hidden)]
     pub fn expect_heartbeats(&mut self, interval: Duration) {
         self.heartbeat_interval = Some(interval);
     }

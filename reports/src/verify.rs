@@ -27,7 +27,6 @@ pub struct Verification {
 
 /// What a verdict is about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Scope {
     Build,
     /// Only a merge gives the verdict on the build.

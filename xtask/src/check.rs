@@ -25,7 +25,7 @@ const COMPILE_ALONE: &[&[&str]] = &[
     &["-p", "broker-core"],
     &["-p", "broker-env"],
     &["-p", "broker-client"],
-    &["-p", "broker-server", "--lib", "--no-default-features"],
+    &["-p", "broker-node"],
 ];
 
 /// Crates that the `broker` binary must not contain, with the reason.

@@ -240,7 +240,6 @@ impl Client {
 
     /// Calls `listener` after each attempt to connect, with the node, the duration, and whether the attempt succeeded.
     /// The listener must not use the client. Only the first listener is used.
-    #[doc(hidden)]
     pub fn on_connect(&self, listener: impl Fn(NodeId, Duration, bool) + Send + Sync + 'static) {
         self.core.exchange_listener.set_for_connections(Box::new(listener));
     }

@@ -15,7 +15,6 @@ use broker_wire::records::control::VoterListener;
 
 /// A replica of the metadata log, as the leader of the quorum sees it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct QuorumReplica {
     /// `node.id`.
     pub id: NodeId,

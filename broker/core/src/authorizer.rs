@@ -24,7 +24,6 @@ const CLUSTER_NAME: &str = "kafka-cluster";
 const MAX_TEXT_BYTES: usize = 32_767;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Resource<'a> {
     Topic(&'a str),
     Group(&'a str),
@@ -156,7 +155,6 @@ impl Authorizer {
 }
 
 /// The ACLs whose pattern matches a resource.
-#[doc(hidden)]
 pub fn about<'a>(acls: &'a SecurityImage, resource: Resource<'a>) -> impl Iterator<Item = &'a Arc<Acl>> {
     let (kind, name) = resource.parts();
     let literal = acls.acls_of(kind, LITERAL).into_iter().flat_map(move |all| [all.get(name), all.get("*")]).flatten();

@@ -23,7 +23,6 @@ const MAX_METERS: usize = 100_000;
 const MAX_NAME_BYTES: usize = 256;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Kind {
     ProducedBytes,
     FetchedBytes,

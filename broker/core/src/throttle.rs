@@ -18,7 +18,6 @@ const NANOS_PER_SECOND: i128 = 1_000_000_000;
 
 /// The end of a fetch that a throttle is for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Side {
     Leader,
     Follower,
@@ -26,7 +25,6 @@ pub enum Side {
 
 /// The follower that records of a throttled replica go to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Traffic {
     /// It is in the ISR. It never waits, but uses up the rate.
     InSync,

@@ -18,7 +18,6 @@ mod initial_voters;
 mod inspect;
 mod listeners;
 mod log_dirs;
-mod log_filter;
 mod mailbox;
 mod net;
 mod node;
@@ -38,7 +37,6 @@ pub use config::{
 };
 pub use drivers::local_partitions::LocalPartitions;
 pub use inspect::{Inspector, MetadataView, PartitionCounts};
-pub use log_filter::with_former_targets;
 pub use mailbox::replicas::{LogStats, ProducerCounts, RemoteStats};
 pub use node::{CleanerCounters, Counters};
 pub use remote::RemoteCounters;

@@ -142,7 +142,6 @@ pub struct Counters {
 
 /// The state of the log cleaner.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct CleanerCounters {
     /// The dirty share of the dirtiest log that needs cleaning.
     pub dirty_percent: AtomicI64,

@@ -6,7 +6,6 @@ use rcgen::{
 
 /// A new authority, and what it has signed. All are PEM. The key of the authority is not kept.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct TestCertificates {
     /// The certificate to trust.
     pub authority: String,
@@ -26,15 +25,10 @@ impl TestCertificates {
     }
 
     /// Uses these keys, in PKCS #8. If the authority's is Ed25519, the same keys give the same certificates.
+    /// The broker's certificate is also valid for `hosts`.
     ///
     /// # Errors
     /// A key is invalid.
-    pub fn of_keys(authority: &[u8], server: &[u8], client: &[u8]) -> Result<Self, String> {
-        Self::for_hosts([authority, server, client], &[])
-    }
-
-    /// The same, for a broker that also has these names.
-    #[doc(hidden)]
     pub fn for_hosts(keys: [&[u8]; 3], hosts: &[&str]) -> Result<Self, String> {
         Self::sign(keys.map(KeyPair::try_from), hosts)
     }

@@ -38,7 +38,6 @@ pub trait Credentials: Sync {
 
 /// Why a connection has ended without a session.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Refused {
     /// The peer has gone.
     Gone(io::Error),

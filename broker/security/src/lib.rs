@@ -31,7 +31,6 @@ pub use settings::{ClientSettings, ListenerSettings, Protocol, SettingError};
 pub use test_listener::{TestListener, TestUser};
 
 /// Gives untrusted bytes to all parsers of this crate. None may panic.
-#[doc(hidden)]
 pub fn fuzz(bytes: &[u8]) {
     sasl::fuzz(bytes);
     stores::fuzz(bytes);

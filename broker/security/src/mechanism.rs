@@ -4,7 +4,6 @@ use std::ops::RangeInclusive;
 
 /// A way to log in.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Mechanism {
     /// The password travels as it is.
     Plain,

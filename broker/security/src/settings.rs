@@ -36,7 +36,6 @@ impl fmt::Debug for Secret {
 
 /// A security protocol, with Kafka's number.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub enum Protocol {
     /// Neither TLS nor SASL.
     #[default]

@@ -8,7 +8,6 @@ use std::str::FromStr;
 
 /// A user from a command line: `NAME:PASSWORD`.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct TestUser {
     /// Letters, digits, and `._-@`.
     pub name: String,
@@ -39,7 +38,6 @@ impl FromStr for TestUser {
 }
 
 /// The settings of both ends.
-#[non_exhaustive]
 pub struct TestListener {
     /// Of the listener.
     pub protocol: Protocol,

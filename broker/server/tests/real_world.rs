@@ -20,7 +20,7 @@ use broker_client::{
     ProducerConfig, Record, RecordHeader,
 };
 use broker_env::{SharedEnv, TokioEnv};
-use broker_server::{Broker, Config, StartError, parse_properties};
+use broker_node::{Broker, Config, StartError, parse_properties};
 use broker_types::{ErrorCode, NodeId, Offset, Silent, TopicIdPartition, TopicName, TopicPartition};
 use broker_wire::record_batch::{Compression, RecordBatch, RecordBatchBuilder};
 use std::collections::BTreeMap;
@@ -94,7 +94,7 @@ impl Cluster {
     async fn try_start(&self, id: i32) -> Result<Broker, StartError> {
         let env = env();
         let config = self.config(id);
-        broker_server::format(&env, &config, CLUSTER).await?;
+        broker_node::format(&env, &config, CLUSTER).await?;
         Broker::start(env, Arc::new(Silent), config).await
     }
 
@@ -414,7 +414,7 @@ fn another_clusters_directory_is_refused_and_left_as_it_was() {
     in_the_real_world(async {
         let cluster = Cluster::new();
         let env = env();
-        broker_server::format(&env, &cluster.config(1), "another-cluster").await.unwrap();
+        broker_node::format(&env, &cluster.config(1), "another-cluster").await.unwrap();
         let meta = cluster.dir(1).join("meta.properties");
         let before = std::fs::read(&meta).unwrap();
         let Err(error) = cluster.try_start(1).await else { panic!("it started") };

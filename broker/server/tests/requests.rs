@@ -7,7 +7,7 @@ mod ports;
 
 use broker_core::metadata::{Support, TOPIC_KEYS, Values};
 use broker_env::{SharedEnv, TokioEnv};
-use broker_server::{Broker, Config, parse_properties};
+use broker_node::{Broker, Config, parse_properties};
 use broker_types::{ErrorCode, ProducerEpoch, ProducerId, ProducerStamp, Silent};
 use broker_wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use broker_wire::messages::convert::{from_error_code, text};
@@ -67,7 +67,7 @@ impl Node {
                 dir.path().join(role).display()
             );
             let config = Config::from_properties(&parse_properties(&properties)).unwrap().config;
-            broker_server::format(&env, &config, "vPeOCWypqUOSepEvx0cbog").await.unwrap();
+            broker_node::format(&env, &config, "vPeOCWypqUOSepEvx0cbog").await.unwrap();
             Broker::start(env.clone(), Arc::new(Silent), config).await.unwrap()
         };
         let (broker, controller) = runtime.block_on(async {

@@ -9,7 +9,6 @@ mod batch;
 mod epoch;
 mod error_code;
 mod ids;
-#[doc(hidden)]
 pub mod lean;
 pub mod observation;
 mod offset;

@@ -15,7 +15,6 @@
 pub mod consumer_protocol;
 pub mod fetch_response;
 pub mod frame;
-#[doc(hidden)]
 pub mod fuzz;
 pub mod messages;
 mod murmur2;

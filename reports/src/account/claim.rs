@@ -11,7 +11,6 @@ use std::time::Duration;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Claim {
     /// The state of a node or of a client.
     Host {
@@ -115,7 +114,6 @@ pub enum Claim {
 /// Why a node or a client does not work.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum HostState {
     Down,
     /// The node is down, and has lost its disk.
@@ -134,7 +132,6 @@ pub enum HostState {
 /// What a client did instead of making progress.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Activity {
     /// The client waited for a response that never came.
     Unanswered {
@@ -174,7 +171,6 @@ pub struct Delay {
 
 /// What a request was about.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Target {
     Partition(TopicIdPartition),
     Group(String),

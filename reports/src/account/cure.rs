@@ -7,7 +7,6 @@ macro_rules! cures {
     ($($cure:ident $text:literal;)*) => {
         /// A change that prevents or shortens an entry of an account.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Serialize, serde::Deserialize)]
-        #[non_exhaustive]
         pub enum Cure {
             $($cure,)*
         }

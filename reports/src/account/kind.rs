@@ -16,7 +16,6 @@ macro_rules! kinds {
     ($($kind:ident $json:literal, $unit:ident, $label:literal, $meaning:literal;)*) => {
         /// What can happen, the worst first.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-        #[non_exhaustive]
         pub enum Kind {
             $(#[serde(rename = $json)] $kind,)*
         }
@@ -32,14 +31,12 @@ macro_rules! kinds {
             }
 
             /// The figure's name in tables.
-            #[doc(hidden)]
             #[must_use]
             pub fn label(self) -> &'static str {
                 match self { $(Kind::$kind => $label,)* }
             }
 
             /// What the figure counts, without a period.
-            #[doc(hidden)]
             #[must_use]
             pub fn meaning(self) -> &'static str {
                 match self { $(Kind::$kind => $meaning,)* }

@@ -8,7 +8,6 @@ mod spread;
 mod text;
 mod why;
 
-#[doc(hidden)]
 pub use claim::{Activity, Claim, Delay, HostState, Target};
 pub use cure::Cure;
 pub use kind::Kind;
@@ -24,7 +23,6 @@ use std::time::Duration;
 
 /// One kind of harm to one topic, or to one of its groups.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Entry {
     pub kind: Kind,
     pub topic: Option<String>,
@@ -53,7 +51,6 @@ pub struct Entry {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Cause {
     /// Its share of the entry's amount.
     pub amount: u64,
@@ -120,7 +117,6 @@ impl Cause {
 
 /// A broker at the moment of [`Account::worst_moment_ms`]. The counts are of the user's partitions.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct BrokerState {
     pub name: String,
     pub rack: Option<String>,
@@ -131,7 +127,6 @@ pub struct BrokerState {
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Account {
     /// What is out of the ordinary, the worst first.
     pub entries: Vec<Entry>,
@@ -152,7 +147,6 @@ pub struct Account {
     pub worst_moment_ms: Option<u64>,
     pub brokers: Vec<BrokerState>,
     /// The timers whose default is shorter than in production.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub short_timers: Vec<crate::ShortTimer>,
 }
@@ -179,7 +173,6 @@ impl Account {
     }
 
     /// Takes away the total of a kind that nothing has counted, unless the run has found some all the same.
-    #[doc(hidden)]
     pub fn mark_unmeasured(&mut self, kind: Kind) {
         if self.worst(kind).is_none() && !self.unmeasured.contains(&kind) {
             self.unmeasured.push(kind);

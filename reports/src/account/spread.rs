@@ -19,7 +19,6 @@ impl From<&Account> for Totals {
 
 impl Totals {
     /// The number of records that were lost, repeated or kept from their readers.
-    #[doc(hidden)]
     #[must_use]
     pub fn harmed_records(&self) -> u64 {
         let kinds = [Kind::Lost, Kind::WrittenTwice, Kind::DeletedEarly, Kind::NeverDelivered];

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum LinkKind {
     Wait,
     NoLeader,
@@ -32,13 +31,11 @@ pub enum LinkKind {
 
 /// One fact of the chain.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Link {
     pub kind: LinkKind,
     /// A clause without a period.
     pub text: String,
     /// The state that `text` describes. Releases up to 0.4.0 did not store it.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub claim: Option<Claim>,
     pub from_ms: u64,

@@ -19,7 +19,6 @@ mod spans;
 mod transactions;
 mod waits;
 
-#[doc(hidden)]
 pub use client_log::ClientLog;
 pub use errors::Refusals;
 pub(crate) use lag::backlogs;
@@ -40,7 +39,6 @@ const NOTABLE: Duration = Duration::from_secs(1);
 
 /// What an account needs besides the timeline. A run keeps it even if it keeps no other observation.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Facts {
     /// About brokers and partitions.
     observed: Vec<Observed>,
@@ -49,10 +47,8 @@ pub struct Facts {
     /// Changes of groups, and removals of their members.
     of_coordinators: Vec<Observed>,
     digests: digests::Digests,
-    #[doc(hidden)]
     pub clients: ClientLog,
     /// When `trial` stopped an application in order to start it once more. Later waits are not the application's.
-    #[doc(hidden)]
     pub last_restart: Option<Duration>,
     /// `request.timeout.ms` of the scenario's own clients.
     pub request_timeouts: Vec<Duration>,

@@ -9,7 +9,6 @@ use std::time::Duration;
 const NAMED_FAULTS: usize = 3;
 
 /// The faults of a run with their times, for the summary of a campaign. Of many faults, it names the last ones before the first violation.
-#[doc(hidden)]
 #[must_use]
 pub fn faults_in_words(report: &RunReport) -> String {
     let mut faults = merged(&report.timeline.faults);

@@ -69,15 +69,12 @@ pub fn index_page(lessons: &[(&str, &str)]) -> String {
 }
 
 /// How a reader gets from a lesson into the playground.
-#[doc(hidden)]
-#[non_exhaustive]
 pub enum WayToPlay {
     Link(String),
     Command(String),
 }
 
 /// `place` is the number of the lesson in a site, and their count.
-#[doc(hidden)]
 pub fn page_with(
     lesson: &LessonPage<'_>,
     place: Option<(usize, usize)>,

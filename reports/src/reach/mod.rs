@@ -16,7 +16,6 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The part of Kafka that a signal belongs to. Corpora and shards store these numbers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Feature {
     Replication,
     Quorum,

@@ -55,7 +55,6 @@ pub use grammar::scenario::*;
 pub use grammar::schema::schema;
 pub use grammar::timers::Timer;
 pub use grammar::values::api::Api;
-#[doc(hidden)]
 pub use grammar::values::api_errors::{API_ERRORS, ApiErrors};
 pub use grammar::values::config_value::ConfigValue;
 pub use grammar::values::marks::NamedMark;
@@ -66,17 +65,14 @@ pub use grammar::values::quantity::{
 };
 pub use grammar::values::target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
 pub use grammar::workload::*;
-#[doc(hidden)]
 pub use import::broker_configs::compose;
 pub use import::described_cluster::is_simulated;
 pub use import::overrides::Overrides;
 pub use import::properties::{check_client_security, read_properties};
 pub use read::parse_for;
 pub use read::{MAX_FILE_BYTES, parse, parse_bytes, parse_seed};
-#[doc(hidden)]
 pub use suggestions::closest as closest_word;
 pub use supported::check_supported;
-pub use supported::not_built::{NOT_BUILT, WordKind};
 pub use supported::{broken_rule, check_supported_for, config_warnings};
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Compares each default of the grammar with that of Kafka 4.3.1 or of Linux. A new field needs a place in one of these lists.
 
-use broker_server::KafkaKey;
+use broker_node::KafkaKey;
 use broker_types::NodeId;
 use scenarios::file::Scenario;
 use std::time::Duration;

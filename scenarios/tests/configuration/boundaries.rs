@@ -3,7 +3,7 @@
 use super::cluster::{Cluster, ONE};
 use super::requests::change;
 use broker_core::metadata::{Support, TopicKey};
-use broker_server::{Config, KafkaKey, KeyState, parse_properties};
+use broker_node::{Config, KafkaKey, KeyState, parse_properties};
 use broker_wire::{Request, Response};
 use std::collections::BTreeSet;
 

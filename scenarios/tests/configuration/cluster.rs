@@ -1,8 +1,8 @@
 //! A small simulated cluster whose requests and files a test can inspect.
 
 use crate::world::{CLUSTER, Raw};
+use broker_node::{Broker, Config, parse_properties};
 use broker_security::{Mechanism, ScramKeys};
-use broker_server::{Broker, Config, parse_properties};
 use broker_types::Silent;
 use broker_wire::messages::ApiKey;
 use broker_wire::{Listener, Request, Response, decode_request};
@@ -122,7 +122,7 @@ impl Cluster {
         let boot: sim::Boot = Arc::new(move |env, _| {
             let (config, mut shutdowns) = (config.clone(), shutdowns.subscribe());
             Box::pin(async move {
-                let formatted = broker_server::format(&env, &config, CLUSTER).await;
+                let formatted = broker_node::format(&env, &config, CLUSTER).await;
                 assert!(formatted.is_ok() || !config.more_log_dirs.is_empty(), "{formatted:?}");
                 let mut broker = Broker::start(env, Arc::new(Silent), config).await.unwrap();
                 let asked = async { while shutdowns.recv().await.is_ok_and(|node| node != id) {} };

@@ -1,7 +1,7 @@
 //! Several listeners, and their security protocols.
 
 use super::cluster::{BROKER_PORT, Cluster, TWO};
-use broker_server::{Config, parse_properties};
+use broker_node::{Config, parse_properties};
 use broker_types::ErrorCode;
 use broker_wire::messages::convert::text;
 use broker_wire::messages::{ApiKey, DescribeClusterRequest, FindCoordinatorRequest, MetadataRequest};

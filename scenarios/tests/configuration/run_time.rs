@@ -2,7 +2,7 @@
 
 use super::cluster::{Cluster, ONE};
 use super::requests::{batch, new_member};
-use broker_server::KafkaKey;
+use broker_node::KafkaKey;
 use broker_types::{ProducerEpoch, ProducerId, ProducerStamp};
 use broker_wire::messages::DescribeConfigsRequest;
 use broker_wire::messages::convert::text;

@@ -1,7 +1,7 @@
 //! The table of keys, against the tests, the docs and the programs.
 #![allow(clippy::disallowed_methods, reason = "these tests read the repository and run no simulation")]
 
-use broker_server::{Config, KafkaKey, KeyState, parse_properties};
+use broker_node::{Config, KafkaKey, KeyState, parse_properties};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;

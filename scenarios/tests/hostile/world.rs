@@ -4,7 +4,7 @@ use broker_client::{
     AutoOffsetReset, Client, ClientConfig, Consumer, ConsumerConfig, NewTopic, Producer, ProducerConfig, Record,
 };
 use broker_env::{Connection, SharedEnv};
-use broker_server::{Broker, Config, parse_properties};
+use broker_node::{Broker, Config, parse_properties};
 use broker_types::{Silent, TopicId, TopicName, TopicPartition};
 use broker_wire::frame::FrameReader;
 use broker_wire::messages::ApiKey;
@@ -90,7 +90,7 @@ where
                 Box::pin(async move {
                     let parsed = Config::from_properties(&parse_properties(&text)).expect("good properties");
                     assert!(parsed.unknown.is_empty(), "{:?}", parsed.unknown);
-                    broker_server::format(&env, &parsed.config, CLUSTER).await.expect("the disk works");
+                    broker_node::format(&env, &parsed.config, CLUSTER).await.expect("the disk works");
                     let config = Config { check_invariants: true, ..parsed.config };
                     let broker = Broker::start(env, Arc::new(Silent), config).await.expect("it starts");
                     broker.ready().await;

@@ -91,7 +91,7 @@ const ONLY_IN: &[(&str, &[&str])] = &[
     ("chrono", &[]),
 ];
 
-/// Dependencies that only the `broker` binary may use, not its library.
+/// Dependencies that only the `broker` program may use, and not the node that it shares with the simulation.
 const BINARY_ONLY: &[&str] = &["anyhow", "clap", "rustix", "tempfile", "tracing-subscriber"];
 
 const PLANTED: &str = "planted-bugs";
@@ -124,12 +124,12 @@ pub(super) fn check(file: &str, text: &str) -> Vec<Finding> {
         if ONLY_IN.iter().any(|(outside, homes)| outside == dependency && !homes.contains(&name)) {
             find(format!("{name} may not use {dependency}"));
         }
-        let optional = spec.get("optional").and_then(Value::as_bool).unwrap_or(false);
-        if ["broker-node", "broker-server"].contains(&name) && BINARY_ONLY.contains(&dependency.as_str()) && !optional {
-            find(format!("only the binary of broker-server may use {dependency}: make it optional"));
+        if name == "broker-node" && BINARY_ONLY.contains(&dependency.as_str()) {
+            find(format!("only broker-server may use {dependency}"));
         }
-        // `trial serve` starts processes.
-        if dependency == "tokio" && name != "scenarios-application" && spec.get("features").is_some() {
+        // The program `broker` has a runtime, and `trial serve` starts processes.
+        let has_runtime = ["broker-server", "scenarios-application"].contains(&name);
+        if dependency == "tokio" && !has_runtime && spec.get("features").is_some() {
             find("libraries may only use the features `sync` and `io-util` of tokio".to_owned());
         }
     }

@@ -14,10 +14,10 @@ const BANNED: &[(&str, &[&str], &str)] = &[
     ("broker/core/src/", &["Instant", "SystemTime"], "core receives `now` as a parameter"),
     ("broker/core/src/", &["async fn", ".await", "tokio"], "core never waits: results of I/O are inputs"),
     ("broker/core/src/", &["RefCell", "Mutex", "AtomicU", "Cell<"], "state machines have no interior mutability"),
-    ("broker/client/src/", &["broker_core", "broker_node", "broker_server"], "broker and client must be independent"),
+    ("broker/client/src/", &["broker_core", "broker_node"], "broker and client must be independent"),
     (
         "checker/src/",
-        &["broker_core", "broker_wire", "broker_node", "broker_server", "broker_client"],
+        &["broker_core", "broker_wire", "broker_node", "broker_client"],
         "the checks must not share code with the broker",
     ),
     (

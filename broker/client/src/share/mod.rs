@@ -17,7 +17,6 @@ use std::time::Duration;
 
 /// The settings of a [`ShareConsumer`].
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ShareConfig {
     /// `group.id`
     pub group: GroupId,
@@ -59,7 +58,6 @@ impl ShareConfig {
 
 /// A record that this member holds until it acknowledges it, or until its lock ends.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct SharedRecord {
     /// Where it was read.
     pub partition: TopicIdPartition,

@@ -404,7 +404,6 @@ impl Controller {
     }
 
     /// Lets tests change a setting between two steps.
-    #[doc(hidden)]
     pub fn config_mut(&mut self) -> &mut ControllerConfig {
         &mut self.config
     }

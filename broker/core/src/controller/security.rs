@@ -21,7 +21,6 @@ const MAX_MATCHES: usize = 10_000;
 const MAX_COMPARISONS: usize = 100_000_000;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-#[non_exhaustive]
 pub enum CredentialChange {
     Set(UserScramCredentialRecord),
     Delete(RemoveUserScramCredentialRecord),

@@ -273,7 +273,6 @@ impl ProducerState {
         self.producers.get(&id)
     }
 
-    #[doc(hidden)]
     pub fn entries(&self) -> impl Iterator<Item = (ProducerId, &ProducerEntry)> {
         self.producers.iter().map(|(id, entry)| (*id, entry))
     }

@@ -98,7 +98,6 @@ impl LogState {
     }
 
     /// Lets the log start with the first of these epochs. The store has their records up to the local start.
-    #[doc(hidden)]
     pub fn prepend(&mut self, remote: &LeaderEpochCache) {
         let below = remote.entries().iter().filter(|entry| entry.start < self.local_start);
         let Some(first) = below.clone().next() else { return };

@@ -11,7 +11,6 @@ impl Replica {
     ///
     /// Replicas with equal keys behave alike only if their backoffs are zero, no producer expires, and their clocks
     /// move only by jumps that exceed `replica_lag_time_max`.
-    #[doc(hidden)]
     #[must_use]
     pub fn comparison_key(&self, now: MonoTime) -> impl Hash + Eq + use<> {
         let tense = |time: MonoTime| match time.cmp(&now) {

@@ -367,7 +367,6 @@ pub enum Input {
 
 /// How much of a replica an input can change, from least to most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Reach {
     Nothing,
     /// Anything but the log's end and the entries of producers.

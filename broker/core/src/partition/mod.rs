@@ -281,7 +281,6 @@ impl Replica {
     }
 
     /// Lets tests change a setting between two steps.
-    #[doc(hidden)]
     pub fn config_mut(&mut self) -> &mut ReplicaConfig {
         &mut self.config
     }

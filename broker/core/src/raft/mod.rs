@@ -627,19 +627,16 @@ impl Raft {
     }
 
     /// Lets tests change a setting between two steps.
-    #[doc(hidden)]
     pub fn config_mut(&mut self) -> &mut RaftConfig {
         &mut self.config
     }
 
     /// The id of the next request, for tests.
-    #[doc(hidden)]
     pub fn next_send(&self) -> SendId {
         SendId(self.next_send)
     }
 
     /// The latest election state, which need not be durable yet. For tests.
-    #[doc(hidden)]
     pub fn election_state(&self) -> ElectionState {
         self.state.state()
     }

@@ -23,7 +23,6 @@ pub type VotersAt = (Offset, Arc<Voters>);
 
 /// What the leader is asked to record.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum VoterChange {
     /// The configured voters, at these addresses. This sets `kraft.version` to 1.
     Upgrade(BTreeMap<NodeId, VoterListener>),

@@ -261,13 +261,11 @@ impl TransactionCoordinator {
     }
 
     /// The committed state of a transactional id.
-    #[doc(hidden)]
     pub fn get(&self, name: &TransactionalId) -> Option<Arc<TransactionLogValue>> {
         self.log.committed().get(name).cloned()
     }
 
     /// Whether the latest record of a transactional id is not committed yet.
-    #[doc(hidden)]
     pub fn is_pending(&self, name: &TransactionalId) -> bool {
         self.log.latest().written_at(name) != self.log.committed().written_at(name)
     }
@@ -287,13 +285,11 @@ impl TransactionCoordinator {
     }
 
     /// The state after the committed records, for tests.
-    #[doc(hidden)]
     pub fn committed(&self) -> &Transactions {
         self.log.committed()
     }
 
     /// Whether a producer id has been requested and has not arrived. For tests.
-    #[doc(hidden)]
     pub fn is_allocating(&self) -> bool {
         self.is_allocating
     }

@@ -9,7 +9,6 @@ pub(super) const AUTHORIZER: &str = "authorizer.class.name";
 
 /// What this broker does with a key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum KeyState {
     /// It has its effect, and a test shows that.
     Works,
@@ -31,7 +30,6 @@ pub(super) enum Update {
 
 /// One of Kafka's broker keys.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct KafkaKey {
     pub name: &'static str,
     /// Kafka's type: `INT`, `LONG`, `SHORT`, `DOUBLE`, `BOOLEAN`, `STRING`, `LIST`, `CLASS`, `PASSWORD`.

@@ -207,7 +207,6 @@ pub(crate) enum FetchedResult {
 
 /// One log on a broker.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct LogStats {
     pub partition: TopicPartition,
     pub bytes: u64,
@@ -223,7 +222,6 @@ pub struct LogStats {
 
 /// What the object store has of a partition, and which closed segments of one replica it lacks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct RemoteStats {
     pub bytes: u64,
     pub segments: usize,

@@ -79,7 +79,6 @@ impl RemoteError {
 
 /// The work of tiered storage. Each array has the requests, the errors and the bytes.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct RemoteCounters {
     pub copies: [AtomicU64; 3],
     pub fetches: [AtomicU64; 3],

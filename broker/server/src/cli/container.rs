@@ -80,7 +80,7 @@ fn variables() -> anyhow::Result<Properties> {
         let value = value.to_str().with_context(|| format!("KAFKA_{name} is not valid UTF-8"))?;
         // Otherwise, the further lines of a value, such as a private key, would be logged as unknown keys.
         let value = value.replace("\\\n", "").replace(['\r', '\n'], " ");
-        found.extend(broker_server::decode_properties(format!("{key}={value}").as_bytes())?);
+        found.extend(broker_node::decode_properties(format!("{key}={value}").as_bytes())?);
     }
     read_secrets(&mut found)?;
     Ok(found)

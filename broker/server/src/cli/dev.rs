@@ -6,8 +6,8 @@ use super::life::{Either, Signals, either, exit_on_panic};
 use super::{DevArgs, Format, directory, env, log, print_line, properties, random_uuid, runtime, scram};
 use anyhow::{Context, bail};
 use broker_env::SharedEnv;
+use broker_node::{Broker, Config};
 use broker_security::{Mechanism, ScramKeys, TestListener};
-use broker_server::{Broker, Config};
 use broker_types::NodeId;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -79,7 +79,7 @@ pub(super) fn run(args: &DevArgs, wanted_id: Option<&str>) -> anyhow::Result<Exi
         let mut nodes = Vec::new();
         for (config, env) in configs.into_iter().zip(envs) {
             let env: SharedEnv = Arc::new(log::NodeEnv::new(env, config.node_id));
-            broker_server::format(&env, &config, &cluster_id).await?;
+            broker_node::format(&env, &config, &cluster_id).await?;
             let node = config.node_id;
             let started = Broker::start(env, Arc::new(broker_types::Silent), config).await;
             nodes.push((node, started.context("try another --port")?));
@@ -357,6 +357,6 @@ fn cluster_id(root: &Path, configs: &[Config]) -> anyhow::Result<Option<String>>
     let meta = configs.iter().map(|config| config.log_dir.join("meta.properties")).find(|meta| meta.exists());
     let Some(meta) = meta else { return Ok(None) };
     let text = std::fs::read_to_string(&meta).with_context(|| format!("cannot read {}", meta.display()))?;
-    let id = broker_server::parse_properties(&text).remove("cluster.id");
+    let id = broker_node::parse_properties(&text).remove("cluster.id");
     Ok(Some(id.with_context(|| format!("{} has no cluster.id", meta.display()))?))
 }

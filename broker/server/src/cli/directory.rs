@@ -1,7 +1,7 @@
 //! Locks on a node's log directories.
 
 use anyhow::{Context, bail};
-use broker_server::Config;
+use broker_node::Config;
 use rustix::fs::{Access, FlockOperation, access, fcntl_lock};
 use rustix::io::Errno;
 use std::fs::File;

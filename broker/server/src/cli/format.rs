@@ -2,7 +2,7 @@
 
 use super::{FormatArgs, VoterArgs, directory, env, print_line, properties, runtime, scram};
 use anyhow::{Context, bail, ensure};
-use broker_server::{Config, VoterEndpoint};
+use broker_node::{Config, VoterEndpoint};
 use broker_types::NodeId;
 use std::process::ExitCode;
 
@@ -46,7 +46,7 @@ pub(super) fn format_new_directories(mut config: Config, cluster_id: &str, voter
     }
     let runtime = runtime()?;
     let fresh: Vec<_> = config.directories().into_iter().filter(|dir| !directory::is_formatted(dir)).collect();
-    runtime.block_on(broker_server::format(&env(&runtime), &config, cluster_id))?;
+    runtime.block_on(broker_node::format(&env(&runtime), &config, cluster_id))?;
     for dir in fresh {
         print_line(format!("formatted {} for node {} of cluster {cluster_id}", dir.display(), config.node_id))?;
     }

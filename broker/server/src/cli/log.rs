@@ -40,9 +40,7 @@ impl LogArgs {
     /// Starts logging. Fails if the filter is invalid.
     pub(super) fn init(&self, default: &str) -> anyhow::Result<()> {
         let wanted = self.log.as_deref().filter(|filter| !filter.is_empty()).unwrap_or(default);
-        let filter: Targets = broker_server::with_former_targets(wanted)
-            .parse()
-            .map_err(|error| anyhow::anyhow!("--log {wanted}: {error}"))?;
+        let filter: Targets = wanted.parse().map_err(|error| anyhow::anyhow!("--log {wanted}: {error}"))?;
         let logger = tracing_subscriber::registry().with(filter);
         // The layer would report a closed stderr on stderr, and panic.
         let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).log_internal_errors(false);

@@ -6,7 +6,7 @@ mod logs;
 mod remote;
 
 use anyhow::Context;
-use broker_server::Inspector;
+use broker_node::Inspector;
 use broker_types::observation::{Appended, LogDirFailed};
 use broker_types::{Observation, Observer, ReplicaRole, TopicIdPartition};
 use logs::LogMetrics;

@@ -96,7 +96,7 @@ struct VoterArgs {
     /// Comma-separated initial voters; pass the same list to all controllers
     #[arg(short = 'I', long, value_name = "ID@HOST:PORT:DIRECTORY", value_delimiter = ',')]
     #[arg(value_parser = format::initial_controller)]
-    initial_controllers: Vec<broker_server::VoterEndpoint>,
+    initial_controllers: Vec<broker_node::VoterEndpoint>,
     /// Formats without initial voters, to join a running cluster (the default for brokers)
     #[arg(short = 'N', long)]
     no_initial_controllers: bool,

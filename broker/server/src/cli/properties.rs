@@ -3,7 +3,7 @@
 mod providers;
 
 use anyhow::{Context, bail};
-use broker_server::{Config, decode_properties};
+use broker_node::{Config, decode_properties};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::Path;
@@ -33,7 +33,7 @@ pub(super) fn apply_overrides(properties: &mut BTreeMap<String, String>, overrid
             Some((key, value)) if !key.trim().is_empty() => {
                 properties.insert(key.trim().to_owned(), value.trim().to_owned());
             }
-            _ if broker_server::is_secret(one) => bail!("--override: expected KEY=VALUE"),
+            _ if broker_node::is_secret(one) => bail!("--override: expected KEY=VALUE"),
             _ => bail!("--override {one}: expected KEY=VALUE"),
         }
     }
@@ -55,7 +55,7 @@ pub(super) fn check_with(written: &Properties, needs_secrets: bool) -> anyhow::R
         .map_err(|error| providers::conceal(error, written))?;
     WARNED.call_once(|| {
         for key in &parsed.unknown {
-            let key = broker_server::shown_key(key, &properties[key]);
+            let key = broker_node::shown_key(key, &properties[key]);
             tracing::warn!(key, "ignoring an unknown configuration key");
         }
         for warning in Config::warnings(&properties) {

@@ -3,7 +3,7 @@
 use super::life::{Either, Signals, either, exit_on_panic};
 use super::metrics::{self, Counted, Metrics};
 use super::{StartArgs, directory, print_line, properties, runtime};
-use broker_server::{Broker, Config};
+use broker_node::{Broker, Config};
 use broker_types::NodeId;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(super) fn serve(mut config: Config, metrics_address: Option<&str>) -> anyhow
     exit_on_panic();
     runtime.block_on(async {
         let signals = Signals::listen()?;
-        let found = either(broker_server::find_voters(&env, &config), signals.received()).await;
+        let found = either(broker_node::find_voters(&env, &config), signals.received()).await;
         let Either::Left(voters) = found else { return Ok(ExitCode::SUCCESS) };
         config.voters = voters?;
         let node = config.node_id;

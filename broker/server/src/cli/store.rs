@@ -4,7 +4,7 @@ mod s3;
 
 use anyhow::{bail, ensure};
 use broker_env::{Completion, Objects, SharedEnv, TokioEnv};
-use broker_server::{Config, TieringConfig};
+use broker_node::{Config, TieringConfig};
 use bytes::Bytes;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;

@@ -3,7 +3,7 @@
 use super::operation::{Running, ask};
 use super::ports::Reserved;
 use super::{properties, said};
-use broker_server::{Config, decode_properties, parse_properties};
+use broker_node::{Config, decode_properties, parse_properties};
 use broker_wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use broker_wire::{Request, Response};
 use std::io::{BufRead, BufReader};

@@ -27,7 +27,7 @@ fn no_log_or_error_has_a_planted_secret() {
          sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=a password={SECRET};"
     );
     let keys =
-        broker_server::KafkaKey::all().iter().filter(|key| key.kind == "PASSWORD" && !key.name.contains("certificate"));
+        broker_node::KafkaKey::all().iter().filter(|key| key.kind == "PASSWORD" && !key.name.contains("certificate"));
     for key in keys.map(|key| key.name).chain(["listener.name.controller.ssl.key.password"]) {
         for line in [
             "K=S",

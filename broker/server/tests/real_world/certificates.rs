@@ -1,8 +1,8 @@
 //! Certificates as other tools make them, at both ends of one connection. tests/data/certificates/make.sh describes each.
 
 use super::{CLUSTER, CONTROLLER, Cluster, env, in_the_real_world};
+use broker_node::{Broker, parse_properties};
 use broker_security::*;
-use broker_server::{Broker, parse_properties};
 use broker_wire::messages::convert::text;
 use broker_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use broker_wire::messages::{CreateAclsRequest, IncrementalAlterConfigsRequest, create_acls_request::AclCreation};
@@ -127,7 +127,7 @@ async fn ask(port: u16, own: &str, version: i16, request: Request) -> Option<Res
 async fn start(cluster: &Cluster, id: i32, more: &str) -> Broker {
     let secured = stores("node.pem", "root.pem") + "listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:SSL\n";
     let config = cluster.config_with(id, &(secured + more));
-    broker_server::format(&env(), &config, CLUSTER).await.unwrap();
+    broker_node::format(&env(), &config, CLUSTER).await.unwrap();
     let node = Broker::start(env(), std::sync::Arc::new(broker_types::Silent), config).await.unwrap();
     node.ready().await;
     node
@@ -192,8 +192,6 @@ fn the_usual_settings_of_java_leave_a_listener_with_tls_1_3() {
         let usual = "ssl.protocol=TLSv1.2\nssl.keymanager.algorithm=PKIX\nssl.secure.random.implementation=SHA1PRNG";
         let client = stores("ann.pem", "root.pem") + "ssl.enabled.protocols=TLSv1.3";
         assert_eq!(handshake(&(stores("node.pem", "root.pem") + usual), &client).await.as_deref(), Ok("User:CN=ann"));
-        assert!(
-            parse_properties(usual).iter().all(|(key, value)| broker_server::Config::check_key(key, value).is_ok())
-        );
+        assert!(parse_properties(usual).iter().all(|(key, value)| broker_node::Config::check_key(key, value).is_ok()));
     });
 }

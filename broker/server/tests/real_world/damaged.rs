@@ -53,7 +53,7 @@ fn the_metadata_directory_of_another_node_is_refused() {
     in_the_real_world(async {
         let (cluster, env) = (Cluster::new(), env());
         for id in [1, 2] {
-            broker_server::format(&env, &cluster.config(id), CLUSTER).await.unwrap();
+            broker_node::format(&env, &cluster.config(id), CLUSTER).await.unwrap();
         }
         let config = cluster.config_with(1, &format!("metadata.log.dir={}", cluster.dir(2).display()));
         let Err(error) = Broker::start(env, Arc::new(Silent), config).await else { panic!("it started") };

@@ -2,7 +2,7 @@
 
 use super::{CLUSTER, CONTROLLER, Cluster, env, in_the_real_world};
 use broker_env::{Completion, Disk, Env, Network, Objects, SharedEnv, Task, Timer};
-use broker_server::Broker;
+use broker_node::Broker;
 use broker_types::{MonoTime, Silent, WallTime};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,7 +74,7 @@ async fn drop_first(name: &str) -> BTreeSet<&'static str> {
     let (mut cluster, listed) = (Cluster::new(), Arc::new(Listed { world: env(), tasks: Mutex::default() }));
     for id in [CONTROLLER, 1] {
         let (env, config): (SharedEnv, _) = (listed.clone(), cluster.config_with(id, TIERED));
-        broker_server::format(&env, &config, CLUSTER).await.unwrap();
+        broker_node::format(&env, &config, CLUSTER).await.unwrap();
         cluster.add(id, Broker::start(env, Arc::new(Silent), config).await.unwrap());
     }
     let broker = &cluster.nodes[&1];

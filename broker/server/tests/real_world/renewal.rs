@@ -2,8 +2,8 @@
 
 use super::{CLUSTER, CONTROLLER, Cluster, env, in_the_real_world, produce, topic};
 use broker_client::NewTopic;
+use broker_node::{Broker, parse_properties};
 use broker_security::{ClientSettings, Connector, TestCertificates};
-use broker_server::{Broker, parse_properties};
 use broker_types::{NodeId, Silent};
 use broker_wire::messages::IncrementalAlterConfigsRequest;
 use broker_wire::messages::convert::text;
@@ -38,7 +38,7 @@ impl Secured {
             file(&cluster, "outside.pem", &old.server),
         );
         let config = cluster.config_with(1, &lines);
-        broker_server::format(&env(), &config, CLUSTER).await.unwrap();
+        broker_node::format(&env(), &config, CLUSTER).await.unwrap();
         let broker = Broker::start(env(), Arc::new(Silent), config).await.unwrap();
         broker.ready().await;
         Secured { cluster, broker, old, new }
@@ -139,7 +139,7 @@ fn nodes_change_their_authority_only_in_steps_that_keep_them_connected() {
             file(&it.cluster, "2-ca.pem", &it.new.authority),
         );
         let (config, mut cluster) = (it.cluster.config_with(2, &lines), it.cluster);
-        broker_server::format(&env(), &config, CLUSTER).await.unwrap();
+        broker_node::format(&env(), &config, CLUSTER).await.unwrap();
         cluster.add(2, Broker::start(env(), Arc::new(Silent), config).await.unwrap());
         cluster.nodes[&2].knows_brokers(2).await;
         let wanted = NewTopic {

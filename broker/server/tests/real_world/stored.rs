@@ -9,8 +9,8 @@ use broker_client::{
     ProducerConfig, Record, TransactionalConfig, TransactionalProducer,
 };
 use broker_env::{Disk, Env, Network, SharedEnv, Task, Timer};
+use broker_node::{Broker, parse_properties};
 use broker_security::{ClientSettings, Connector};
-use broker_server::{Broker, parse_properties};
 use broker_types::{ErrorCode, GroupId, MonoTime, Offset, Silent, TopicPartition, WallTime};
 use std::path::Path;
 use std::sync::Arc;

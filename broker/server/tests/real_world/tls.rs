@@ -2,8 +2,8 @@
 
 use super::{CLUSTER, CONTROLLER, Cluster, env, in_the_real_world};
 use base64::prelude::{BASE64_STANDARD as BASE64, Engine};
+use broker_node::{Broker, parse_properties};
 use broker_security::{ClientSettings, Connector, TestCertificates};
-use broker_server::{Broker, parse_properties};
 use broker_types::Silent;
 use broker_wire::messages::DescribeAclsRequest;
 use broker_wire::{ApiKey, Request, Response, decode_response, encode_request, next_frame};
@@ -85,7 +85,7 @@ fn a_cluster_with_tls_admits_only_the_certificates_that_it_trusts() {
         );
         let start = async |id: i32, more: &str| {
             let config = cluster.config_with(id, more);
-            broker_server::format(&env(), &config, CLUSTER).await.unwrap();
+            broker_node::format(&env(), &config, CLUSTER).await.unwrap();
             Broker::start(env(), Arc::new(Silent), config).await
         };
         let java_store = file("old.jks", &[0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2]);

@@ -7,7 +7,6 @@ use std::fmt;
 
 /// The life of a segment in the store, in order. Only a finished copy is read.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum RemoteState {
     CopyStarted,
     CopyFinished,

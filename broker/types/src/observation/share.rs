@@ -21,7 +21,6 @@ impl fmt::Display for ShareKey {
 
 /// The state of a record that no member holds.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Delivery {
     Available,
     /// A member has accepted it.
@@ -40,7 +39,6 @@ impl Delivery {
 
 /// A member's result for a record, with Kafka's numbers.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Acknowledgement {
     /// The offset has no record for the application.
     Gap = 0,
@@ -61,7 +59,6 @@ impl Acknowledgement {
 
 /// Why a leader changes records without an acknowledgement.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Unlock {
     LockExpired,
     SessionEnded,
@@ -94,7 +91,6 @@ pub struct StoredShare {
 
 /// One step of a partition's leader for a share group.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum ShareEvent {
     /// It serves the group from this stored state. No member holds a record.
     Loaded(StoredShare),

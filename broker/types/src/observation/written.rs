@@ -7,7 +7,6 @@ use std::fmt;
 
 /// One change of a coordinator's state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum CoordinatorFact {
     Group(GroupChanged),
     Member(MemberChanged),

@@ -53,11 +53,6 @@ pub fn to_leader_epoch(epoch: Option<LeaderEpoch>) -> i32 {
 }
 
 #[must_use]
-pub fn from_partition_epoch(wire: i32) -> Option<PartitionEpoch> {
-    (wire >= 0).then_some(PartitionEpoch(wire))
-}
-
-#[must_use]
 pub fn from_broker_epoch(wire: i64) -> Option<BrokerEpoch> {
     (wire >= 0).then_some(BrokerEpoch(wire))
 }

@@ -13,7 +13,6 @@ pub(super) enum Listeners {
 
 /// The part of a node that answers a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Route {
     /// A handler of its own, which may ask the replicas, the quorum or the controller.
     Node,
@@ -29,7 +28,6 @@ pub enum Route {
 
 /// The right that a request needs. Topics in a request about a group need rights of their own.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Right {
     Anyone,
     OnCluster(Operation),
@@ -44,7 +42,6 @@ pub enum Right {
 
 /// An operation of an ACL, with Kafka's numbers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Operation {
     Read = 3,
     Write = 4,
@@ -65,12 +62,6 @@ impl Request {
             Request::InitProducerId(body) if body.transactional_id.is_none() => Route::Node,
             _ => self.api_key().route(),
         }
-    }
-
-    /// Whether the coordinator of a group answers it.
-    #[must_use]
-    pub fn is_about_groups(&self) -> bool {
-        self.route() == Route::Group
     }
 
     /// Whether the coordinator of a transactional id answers it.

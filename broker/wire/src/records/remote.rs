@@ -12,7 +12,6 @@ const STATES: [RemoteState; 4] =
     [RemoteState::CopyStarted, RemoteState::CopyFinished, RemoteState::DeleteStarted, RemoteState::DeleteFinished];
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-#[non_exhaustive]
 pub enum RemoteRecord {
     Added(SegmentAdded),
     Updated(SegmentUpdated),

@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 coordinator_records! {
     /// One record of `__share_group_state`.
-    #[non_exhaustive]
     pub enum ShareRecord {
         /// The whole state. Without a value, it deletes the state.
         0 Snapshot { group: GroupId, topic: TopicId, partition: i32 } => ShareSnapshotValue, version |_| 0;

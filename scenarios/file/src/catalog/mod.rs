@@ -37,7 +37,6 @@ impl CatalogEntry {
         self.has_tag("fails-on-purpose")
     }
 
-    #[doc(hidden)]
     pub fn is_in(&self, folder: &str) -> bool {
         self.path.rsplit('/').nth(1) == Some(folder.trim_end_matches('/'))
     }

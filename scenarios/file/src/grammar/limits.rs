@@ -37,7 +37,6 @@ const TIMES: &[&str] = &[
 /// The largest amount with which a run passes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(untagged)]
-#[non_exhaustive]
 pub enum Limit {
     Count(u64),
     Time(SimDuration),

@@ -6,7 +6,6 @@ use serde::Serialize;
 /// The values of the timers that a file omits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Preset {
     /// Timeouts of a few seconds, so that they can expire within a short run.
     #[default]

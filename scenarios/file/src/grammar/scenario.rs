@@ -34,7 +34,6 @@ pub struct Scenario {
     #[schemars(default)]
     pub defaults: Preset,
     #[serde(skip)]
-    #[doc(hidden)]
     pub omitted: OmittedTimers,
     /// The nodes.
     #[schemars(default)]
@@ -69,7 +68,6 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    #[doc(hidden)]
     pub fn share_groups(&self) -> impl Iterator<Item = &crate::ShareConsume> {
         self.workloads
             .iter()
@@ -77,7 +75,6 @@ impl Scenario {
     }
 
     /// The action of each step, then one draw of each nemesis.
-    #[doc(hidden)]
     pub fn actions(&self) -> impl Iterator<Item = Action> {
         let drawn = self.nemesis.iter().map(|rule| rule.draw(Target::AnyNode, None, &mut |_| 0));
         self.steps.iter().map(|step| step.action.clone()).chain(drawn)
@@ -131,9 +128,6 @@ pub struct Disk {
     /// Which unsynced appends survive a power loss.
     #[serde(skip_serializing_if = "DiskModel::is_torn")]
     pub model: DiskModel,
-    /// Has no effect, because the simulated page cache holds every file. Use the fault `slow-disk` to delay reads.
-    #[serde(skip_serializing_if = "Disk::is_usual_read_latency")]
-    pub read_latency: DurationRange,
     /// The latency of a sync.
     pub sync_latency: DurationRange,
     /// The time until a dirty page is written without a sync, at most 30 s.
@@ -149,7 +143,6 @@ pub struct Disk {
 /// Which unsynced appends survive a power loss.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum DiskModel {
     /// Any subset of the 512-byte sectors, with zeros between them, as POSIX allows. This is the default.
     #[default]
@@ -164,18 +157,9 @@ impl DiskModel {
     }
 }
 
-impl Disk {
-    /// Earlier releases wrote this value into each scenario that they saved.
-    pub(crate) fn is_usual_read_latency(latency: &DurationRange) -> bool {
-        *latency == Disk::default().read_latency
-    }
-}
-
 impl Default for Disk {
     fn default() -> Self {
-        let tenth = SimDuration::from_nanos(100_000);
         Disk {
-            read_latency: DurationRange { min: tenth, max: SimDuration::from_millis(1) },
             sync_latency: DurationRange { min: SimDuration::from_nanos(500_000), max: SimDuration::from_millis(5) },
             write_back: DurationRange::from_millis(1_000, 30_000),
             model: DiskModel::Torn,

@@ -80,7 +80,6 @@ impl Scenario {
     }
 
     /// The timers for which the scenario uses our short default instead of production's value.
-    #[doc(hidden)]
     pub fn short_timers(&self) -> Vec<&'static Timer> {
         if self.defaults == Preset::Production {
             return Vec::new();
@@ -100,7 +99,6 @@ impl Scenario {
     }
 
     /// Has the effect of `defaults = "production"` in its file.
-    #[doc(hidden)]
     pub fn use_production_defaults(&mut self) {
         for index in 0..self.workloads.len() {
             let omitted = self.omitted_timers(index);
@@ -117,7 +115,6 @@ impl Scenario {
     }
 
     /// For our own brokers and clients. Guests have Linux's default in any case.
-    #[doc(hidden)]
     pub fn tcp_timeout(&self) -> SimDuration {
         self.network.tcp_timeout.unwrap_or(TCP.default(self.defaults))
     }

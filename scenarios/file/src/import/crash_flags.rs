@@ -16,14 +16,12 @@ impl Scenario {
     }
 
     /// Adds a power loss at this point of the disks' work.
-    #[doc(hidden)]
     pub fn add_crash_point(&mut self, nth: u32) {
         let trigger = Trigger::On(Event::nth(EventKind::Disk(None), nth));
         self.add_crash(Step { trigger, action: Action::PowerLoss(event_node()), required: true });
     }
 
     /// Crashes the node that has each of these `changed-line` events. Returns the flags that do the same.
-    #[doc(hidden)]
     pub fn add_crashes_at_change(&mut self, visits: &[u32]) -> Vec<String> {
         for nth in visits {
             // The crash can take a node away from the scenario's own steps. A run without the crash still requires
@@ -35,7 +33,6 @@ impl Scenario {
         visits.iter().flat_map(|nth| ["--crash-at-change".to_owned(), nth.to_string()]).collect()
     }
 
-    #[doc(hidden)]
     pub fn awaits_changed_line(&self) -> bool {
         self.steps.iter().any(|step| matches!(&step.trigger, Trigger::On(on) if on.event == EventKind::ChangedLine))
     }

@@ -28,7 +28,6 @@ pub fn is_simulated(key: &KafkaKey) -> bool {
 
 impl Scenario {
     /// Gives its nodes these settings, and Kafka's defaults for all others.
-    #[doc(hidden)]
     pub fn adopt_cluster(&mut self, described: &Config) {
         self.use_production_defaults();
         let config = &mut self.cluster.config;

@@ -275,11 +275,12 @@ fn read_network(value: &Value<'_>) -> Option<Network> {
 fn read_disk(value: &Value<'_>) -> Option<Disk> {
     let defaults = Disk::default();
     let mut fields = value.table("`[disk]`".to_string())?;
+    // Stored scenarios contain this key. It never had an effect, because the simulated page cache holds every file.
+    let _: Option<DurationRange> = fields.get("read-latency").and_then(|value| value.parse());
     let disk = Disk {
         model: fields.or("model", defaults.model, |value| {
             value.choice(&[("torn", DiskModel::Torn), ("ordered", DiskModel::Ordered)])
         }),
-        read_latency: fields.or("read-latency", defaults.read_latency, Value::parse),
         sync_latency: fields.or("sync-latency", defaults.sync_latency, Value::parse),
         write_back: fields.or("write-back", defaults.write_back, |value| {
             let range: crate::grammar::values::quantity::DurationRange = value.parse()?;

@@ -53,7 +53,6 @@ pub(crate) fn check(value: &Value<'_>, trigger: &Trigger, action: &Action) {
 
 impl Step {
     /// The services and hosts that it names.
-    #[doc(hidden)]
     pub fn services(&self) -> Vec<String> {
         let mut names = targeted(&self.action);
         names.extend(self.action.service().map(str::to_owned));

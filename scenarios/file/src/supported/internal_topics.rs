@@ -6,7 +6,6 @@ use broker_types::{CoordinatorKind, TopicName};
 
 impl Action {
     /// The internal topic whose records or settings it changes.
-    #[doc(hidden)]
     pub fn internal_topic(&self) -> Option<&str> {
         let topic = match self {
             Action::AlterConfig(change) => change.topic.as_deref()?,

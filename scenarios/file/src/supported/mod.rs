@@ -1,7 +1,6 @@
 //! Finds the parts of a scenario that this version cannot run.
 
 mod internal_topics;
-pub(crate) mod not_built;
 mod operations;
 
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
@@ -70,10 +69,6 @@ pub fn config_warnings(scenario: &Scenario) -> Vec<String> {
         let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string()));
         let warnings = broker_node::Config::warnings(&properties.collect());
         lines.extend(warnings.iter().map(|line| line.replace("no effect here", "no effect on our broker")));
-    }
-
-    if !super::Disk::is_usual_read_latency(&scenario.disk.read_latency) {
-        lines.push("`read-latency` has no effect; remove it, and use the step `slow-disk` to delay reads".to_owned());
     }
 
     let broken = broken_rule(scenario);

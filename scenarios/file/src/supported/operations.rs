@@ -31,7 +31,6 @@ const FLUSH_KEYS: [&str; 2] = ["flush.messages", "log.flush.interval.messages"];
 
 impl Scenario {
     /// Those of `[[topic]]`, then those that steps create. A name can appear more than once.
-    #[doc(hidden)]
     pub fn all_topics(&self) -> impl Iterator<Item = &Topic> {
         let created = self.steps.iter().filter_map(|step| match &step.action {
             Action::CreateTopic(topic) => Some(topic),
@@ -41,13 +40,11 @@ impl Scenario {
     }
 
     /// Whether a step deletes this topic.
-    #[doc(hidden)]
     pub fn deletes(&self, topic: &str) -> bool {
         self.steps.iter().any(|step| matches!(&step.action, Action::DeleteTopic(one) if one.topic == topic))
     }
 
     /// The scenario with all topics that it ever has, each with the highest `min.insync.replicas` that it ever gets.
-    #[doc(hidden)]
     pub fn most_demanding(&self) -> Scenario {
         let raise = |config: &mut Config, topic: Option<&String>, default: Option<i64>| {
             let changes = self.steps.iter().filter_map(|step| match &step.action {

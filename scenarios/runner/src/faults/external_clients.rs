@@ -83,7 +83,9 @@ impl Faults<'_> {
 
         self.records[record].outside = Some(self.cluster.shared.mailbox(|mailbox| {
             // A shape has had its effect already, if the input could get that shape.
-            let shaped = mailbox.input_shapes.extract_if(.., |shape| *action == Action::shape_input(*shape));
+            let shaped = mailbox
+                .input_shapes
+                .extract_if(.., |shape| matches!(action, Action::ShapeInput(input) if input.by == *shape));
             let hits = u64::from(shaped.count() > 0);
             mailbox.faults.push(OutsideFault { what, instance, is_new: true, ended: None, hits });
             mailbox.wake_bridge();

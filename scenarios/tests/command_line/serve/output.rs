@@ -44,7 +44,7 @@ fn no_report_or_recording_has_a_planted_secret() {
         encode_request(0, 1, None, &Request::IncrementalAlterConfigs(body)).unwrap().to_vec()
     };
     let keys =
-        broker_server::KafkaKey::all().iter().filter(|key| key.kind == "PASSWORD" && !key.name.contains("certificate"));
+        broker_node::KafkaKey::all().iter().filter(|key| key.kind == "PASSWORD" && !key.name.contains("certificate"));
     for key in keys.map(|key| key.name).chain(["listener.name.a.ssl.key.password", "ssl.keystore.passwd"]) {
         let mut frame = change(key, SECRET);
         exchange(&server, &frame);

@@ -2,8 +2,8 @@
 
 use crate::world::{BROKER, CLUSTER, Raw};
 use broker_env::SharedEnv;
+use broker_node::{Broker, Config, parse_properties};
 use broker_security::{Connector, Mechanism, ScramKeys};
-use broker_server::{Broker, Config, parse_properties};
 use broker_types::Silent;
 use broker_wire::messages::convert::text;
 use broker_wire::messages::create_acls_request::AclCreation;
@@ -61,7 +61,7 @@ pub fn secured<F: Future<Output = ()> + 'static>(more: &'static str, test: fn(Se
         let boot: sim::Boot = Arc::new(move |env, _| {
             let config = config.clone();
             Box::pin(async move {
-                broker_server::format(&env, &config, CLUSTER).await.unwrap();
+                broker_node::format(&env, &config, CLUSTER).await.unwrap();
                 Broker::start(env, Arc::new(Silent), config).await.unwrap().stopped().await;
             })
         });

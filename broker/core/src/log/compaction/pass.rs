@@ -18,7 +18,6 @@ pub struct Keyed<'a> {
 
 /// What remains of a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Remains {
     /// The batch as it is.
     Everything,

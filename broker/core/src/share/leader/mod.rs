@@ -42,7 +42,6 @@ pub struct ShareRequest {
 }
 
 #[derive(Clone, PartialEq, Debug)]
-#[non_exhaustive]
 #[allow(clippy::large_enum_variant)]
 pub enum Input {
     Request(RequestId, ShareRequest),
@@ -68,7 +67,6 @@ pub struct LogRead {
 }
 
 #[derive(Clone, PartialEq, Debug)]
-#[non_exhaustive]
 #[allow(clippy::large_enum_variant)]
 pub enum Output {
     /// Report the leadership of this partition now, and each change until [`Output::Unwatch`].

@@ -1,7 +1,7 @@
 //! The metrics of each log, and of the log cleaner.
 
 use super::add;
-use broker_server::{CleanerCounters, LogStats};
+use broker_node::{CleanerCounters, LogStats};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;

@@ -1,7 +1,7 @@
 //! The metrics of tiered storage (KIP-930, KIP-963).
 
 use super::add;
-use broker_server::{LogStats, RemoteCounters};
+use broker_node::{LogStats, RemoteCounters};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;

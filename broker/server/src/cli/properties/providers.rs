@@ -2,7 +2,7 @@
 
 use super::Properties;
 use anyhow::{Context, bail, ensure};
-use broker_server::ConfigError;
+use broker_node::ConfigError;
 use regex_automata::hybrid::regex::Regex;
 use regex_automata::nfa::thompson;
 use regex_automata::util::syntax;
@@ -52,7 +52,7 @@ pub(super) fn resolve(written: &Properties, needs_secrets: bool) -> anyhow::Resu
         let mut is_whole = true;
         *value = replace(key, value, &providers, &mut bytes_left, &mut is_whole).with_context(|| key.clone())?;
         ensure!(
-            is_whole || !needs_secrets || !broker_server::is_secret(key),
+            is_whole || !needs_secrets || !broker_node::is_secret(key),
             "{key}: a variable has no value, and its own text would become the secret; check config.providers"
         );
     }
@@ -100,7 +100,7 @@ impl Provider<'_> {
             (Class::File, false) => {
                 self.check_path(Path::new(path))?;
                 // The parser's error would quote a part of the file.
-                let file = broker_server::decode_properties(&super::read_bytes(Path::new(path))?).ok();
+                let file = broker_node::decode_properties(&super::read_bytes(Path::new(path))?).ok();
                 Ok(file.with_context(|| format!("{path} is not a valid properties file"))?.remove(key))
             }
             (Class::Directory, false) => {

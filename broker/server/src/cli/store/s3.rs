@@ -1,7 +1,7 @@
 //! The client for S3: its settings, its keys, and the meaning of its errors.
 
 use anyhow::{Context, bail, ensure};
-use broker_server::TieringConfig;
+use broker_node::TieringConfig;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
 use object_store::prefix::PrefixStore;
 use object_store::{Error, ObjectStore, RetryConfig};

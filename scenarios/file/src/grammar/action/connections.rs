@@ -7,7 +7,6 @@ use serde::Serialize;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct BreakConnection {
     /// What the two services notice.
     pub how: ConnectionEnd,
@@ -19,7 +18,6 @@ pub struct BreakConnection {
 /// How a connection between two services ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum ConnectionEnd {
     /// Both services get a reset.
     Reset,
@@ -32,7 +30,6 @@ pub enum ConnectionEnd {
 /// A point in a message between two services.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum MessagePoint {
     /// The whole message is lost.
     #[default]
@@ -54,7 +51,6 @@ impl Arguments for BreakConnection {
     }
 }
 
-#[doc(hidden)]
 impl BreakConnection {
     pub const fn new(how: ConnectionEnd, at: MessagePoint) -> Self {
         BreakConnection { how, at }

@@ -46,7 +46,6 @@ pub struct Event {
 
 impl Event {
     /// Counts the events of this kind anywhere.
-    #[doc(hidden)]
     pub fn nth(event: EventKind, nth: u32) -> Self {
         Event { event, node: None, partition: None, api: Api::any(), file: None, from: None, to: None, nth }
     }
@@ -97,7 +96,6 @@ impl Event {
 
 /// A row of the table of marks, or of that of observations.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum EventKind {
     Mark(Mark),
     /// One of [`Observation::NAMES`].
@@ -142,7 +140,6 @@ impl EventKind {
     }
 
     /// Whether a step that waits for this kind counts an event.
-    #[doc(hidden)]
     pub fn includes(self, event: EventKind) -> bool {
         self == event || matches!((self, event), (EventKind::Disk(None), EventKind::Disk(_)))
     }

@@ -45,7 +45,6 @@ pub const LONGEST_SKIP: SimDuration = SimDuration::from_secs(600);
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct HoldRequests {
     /// The API of the requests. Default: all APIs.
     #[serde(skip_serializing_if = "Api::is_any")]
@@ -69,7 +68,6 @@ impl Arguments for HoldRequests {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct RefuseRequests {
     /// The API of the requests.
     pub api: Api,
@@ -87,6 +85,12 @@ pub struct RefuseRequests {
     #[serde(rename = "after-effect", skip_serializing_if = "std::ops::Not::not")]
     #[schemars(default)]
     pub after_effect: bool,
+}
+
+impl RefuseRequests {
+    pub fn new(api: Api, error: ErrorCode, times: u32) -> Self {
+        RefuseRequests { api, error, times, lasts: None, after_effect: false }
+    }
 }
 
 fn error_name<S: serde::Serializer>(error: &ErrorCode, serializer: S) -> Result<S::Ok, S::Error> {
@@ -141,7 +145,6 @@ impl Arguments for RefuseRequests {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CommandDown {
     /// The time until the application starts again. Default: immediately after a restart, and at a `heal = {}` after a
     /// kill or a power loss.
@@ -158,6 +161,12 @@ pub struct CommandDown {
     /// With `--system`: the name of the target service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service: Option<String>,
+}
+
+impl CommandDown {
+    pub fn new(down: Option<SimDuration>, service: Option<&str>) -> Self {
+        CommandDown { down, grace: None, instance: None, service: service.map(str::to_owned) }
+    }
 }
 
 impl Arguments for CommandDown {
@@ -177,7 +186,6 @@ impl Arguments for CommandDown {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CommandPause {
     /// How long the fault lasts. Default: until a `heal = {}` or the end of the run.
     #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
@@ -192,9 +200,14 @@ pub struct CommandPause {
     pub service: Option<String>,
 }
 
+impl CommandPause {
+    pub fn new(lasts: Option<SimDuration>, service: Option<&str>) -> Self {
+        CommandPause { lasts, instance: None, service: service.map(str::to_owned) }
+    }
+}
+
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CommandDelays {
     /// Each sleep, timeout and timer ends up to this much too late, at most 1s.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -206,6 +219,14 @@ pub struct CommandDelays {
     pub threads: ThreadDelays,
     #[serde(flatten)]
     pub of: CommandPause,
+}
+
+impl CommandDelays {
+    /// The delays last until the end of the run.
+    pub fn new(timers: Option<SimDuration>, stalls: Option<SimDuration>, service: Option<&str>) -> Self {
+        let threads = ThreadDelays { delays: None, one_in: None, sites: Vec::new() };
+        CommandDelays { timers, stalls, threads, of: CommandPause::new(None, service) }
+    }
 }
 
 impl Arguments for CommandDelays {
@@ -241,7 +262,6 @@ impl Arguments for CommandPause {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct SkipTime {
     /// The time to skip, at most ten minutes.
     pub by: SimDuration,
@@ -260,7 +280,6 @@ impl Arguments for SkipTime {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct MessageDelay {
     /// How long the message is delayed. Later messages on the same connection queue behind it.
     pub by: SimDuration,

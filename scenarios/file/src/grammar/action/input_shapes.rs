@@ -7,7 +7,6 @@ use serde::Serialize;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ShapeInput {
     /// What has happened to the input topics before the application starts.
     pub by: InputShape,
@@ -16,7 +15,6 @@ pub struct ShapeInput {
 /// A reason why the records of a partition do not have the offsets 0, 1, 2 and so on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum InputShape {
     /// Earlier records were deleted, so each log starts at offset 100.
     Retention,
@@ -38,7 +36,6 @@ impl Arguments for ShapeInput {
     }
 }
 
-#[doc(hidden)]
 impl InputShape {
     /// Where a log starts after [`InputShape::Retention`].
     pub const LOG_START: i64 = 100;

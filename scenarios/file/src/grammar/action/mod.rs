@@ -5,7 +5,6 @@
 
 pub(crate) mod arguments;
 pub(crate) mod connections;
-mod constructors;
 pub(crate) mod event;
 pub(crate) mod external_clients;
 pub(crate) mod input_shapes;
@@ -269,18 +268,15 @@ pub const UPGRADE_ACTIONS: &[&str] =
     &["upgrade", "rolling-upgrade", "rollback", "rolling-rollback", "upgrade-features"];
 
 impl Action {
-    #[doc(hidden)]
     pub fn is_upgrade(&self) -> bool {
         matches!(self, Action::Upgrade(_) | Action::RollingUpgrade(_))
     }
 
-    #[doc(hidden)]
     pub fn is_rollback(&self) -> bool {
         matches!(self, Action::Rollback(_) | Action::RollingRollback(_))
     }
 
     /// `None` unless it needs the Java agent.
-    #[doc(hidden)]
     pub fn thread_delays_mut(&mut self) -> Option<&mut ThreadDelays> {
         match self {
             Action::DelayThreads(fault) => Some(&mut fault.threads),
@@ -290,7 +286,6 @@ impl Action {
     }
 
     /// The number of the command's instance that it names.
-    #[doc(hidden)]
     pub fn instance(&self) -> Option<u32> {
         match self {
             Action::KillCommand(fault)
@@ -305,7 +300,6 @@ impl Action {
     }
 
     /// The service whose process it hits, if it names one.
-    #[doc(hidden)]
     pub fn service(&self) -> Option<&str> {
         match self {
             Action::KillCommand(fault)
@@ -320,7 +314,6 @@ impl Action {
     }
 
     /// The step that brings back the node which this one removes.
-    #[doc(hidden)]
     pub fn comeback(&self) -> Option<Action> {
         match self {
             Action::RemoveBroker(removed) => Some(Action::AddBroker(removed.clone())),
@@ -330,7 +323,6 @@ impl Action {
     }
 
     /// The log directory that it names, from 1.
-    #[doc(hidden)]
     pub fn directory(&self) -> Option<u32> {
         use Action::*;
         match self {

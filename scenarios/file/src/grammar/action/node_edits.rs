@@ -8,7 +8,6 @@ use serde::Serialize;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct DamageFile {
     /// The target node.
     pub node: Target,
@@ -26,7 +25,6 @@ pub struct DamageFile {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum FileDamage {
     Zero,
     Cut,
@@ -36,7 +34,6 @@ pub enum FileDamage {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Reconfigure {
     /// The target node.
     pub node: Target,
@@ -51,7 +48,6 @@ pub struct Reconfigure {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum NodeChange {
     NewFirstDirectory,
     DropDirectory,
@@ -62,7 +58,6 @@ pub enum NodeChange {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct LimitFiles {
     /// The target node.
     pub node: Target,

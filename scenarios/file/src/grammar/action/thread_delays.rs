@@ -11,7 +11,6 @@ use serde::Serialize;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub struct ThreadDelays {
     /// Java threads sleep for up to this long at selected delay points, from 1ms to 1s.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -28,7 +27,6 @@ impl ThreadDelays {
     pub const ONE_IN: u32 = 16;
     pub const MAX_SITES: usize = 5000;
 
-    #[doc(hidden)]
     pub fn is_site(text: &str) -> bool {
         let (class, line) = text.rsplit_once(':').unwrap_or_default();
         let is_class = (1..=500).contains(&class.len()) && !class.contains(|one: char| one.is_control() || one == '/');
@@ -70,7 +68,6 @@ fn read_sites(value: &Value<'_>) -> Option<Vec<String>> {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct NodeDelays {
     /// The target node.
     pub node: Target,
@@ -82,7 +79,6 @@ pub struct NodeDelays {
 }
 
 impl NodeDelays {
-    #[doc(hidden)]
     pub fn new(node: Target, delays: SimDuration, one_in: u32) -> Self {
         NodeDelays {
             node,

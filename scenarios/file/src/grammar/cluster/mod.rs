@@ -44,7 +44,6 @@ pub struct Cluster {
     #[serde(skip)]
     pub software: Software,
     #[serde(skip)]
-    #[doc(hidden)]
     pub given: given_settings::Given,
     #[serde(skip)]
     pub required: RequiredFeatures,
@@ -53,9 +52,7 @@ pub struct Cluster {
 /// The features that a file sets to their defaults. On Apache Kafka, an omitted one has the default of that version instead.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct RequiredFeatures {
-    #[doc(hidden)]
     pub transaction_version: bool,
-    #[doc(hidden)]
     pub eligible_leaders: bool,
 }
 
@@ -78,7 +75,6 @@ impl Default for Cluster {
 
 impl Cluster {
     /// `None` if the file leaves it to the broker.
-    #[doc(hidden)]
     pub fn wanted_transaction_version(&self) -> Option<u8> {
         let is_set =
             self.required.transaction_version || self.transaction_version != Cluster::default().transaction_version;
@@ -86,13 +82,11 @@ impl Cluster {
     }
 
     /// `None` if the file leaves it to the broker.
-    #[doc(hidden)]
     pub fn wants_eligible_leaders(&self) -> Option<bool> {
         (self.required.eligible_leaders || !self.eligible_leaders).then_some(self.eligible_leaders)
     }
 
     /// Whether its topics can be tiered.
-    #[doc(hidden)]
     pub fn has_store(&self) -> bool {
         self.config
             .get("remote.log.storage.system.enable")
@@ -101,7 +95,6 @@ impl Cluster {
 
     pub const MAX_BROKERS: u32 = 50;
     pub const MAX_CONTROLLERS: u32 = 9;
-    #[doc(hidden)]
     pub const MAX_LOG_DIRS: u32 = 8;
 
     /// The number of partitions of `__consumer_offsets`: 3, unless the scenario configures it. Kafka's default of 50 would
@@ -187,9 +180,7 @@ pub struct Topic {
 /// The sizes that the file of a topic leaves to the cluster. This does not make two topics different.
 #[derive(Clone, Copy, Eq, Debug, Default)]
 pub struct Omitted {
-    #[doc(hidden)]
     pub partitions: bool,
-    #[doc(hidden)]
     pub replication_factor: bool,
 }
 

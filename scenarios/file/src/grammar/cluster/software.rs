@@ -13,10 +13,8 @@ pub const NO_MUTANT: &str = "none";
 /// The broker that the nodes of a scenario begin with. The default is ours.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Software {
-    #[doc(hidden)]
     pub apache: Option<Arc<Installation>>,
     /// The judge gets its facts from files and messages, as it always does for Apache Kafka.
-    #[doc(hidden)]
     pub is_derived: bool,
 }
 
@@ -132,7 +130,6 @@ fn as_value(path: &str) -> String {
 
 impl Software {
     /// The arguments that give another `trial run` the same broker.
-    #[doc(hidden)]
     pub fn flags(&self) -> Vec<String> {
         match &self.apache {
             Some(kafka) => {
@@ -149,7 +146,6 @@ impl Software {
     }
 
     /// Tells builds of Apache Kafka apart. Empty for our broker.
-    #[doc(hidden)]
     pub fn identity(&self) -> String {
         let Some(first) = &self.apache else { return String::new() };
         let jars = |kafka: &Arc<Installation>| {
@@ -164,23 +160,19 @@ impl Software {
         [vec![jars(first)], upgrade.collect(), first.tuning.mutant_flags(), first.tuning.jvm_flags()].concat().join(" ")
     }
 
-    #[doc(hidden)]
     pub fn has_agent(&self) -> bool {
         self.apache.as_ref().is_some_and(|kafka| kafka.agent.is_some())
     }
 
-    #[doc(hidden)]
     pub fn has_mutant(&self) -> bool {
         self.apache.as_ref().is_some_and(|kafka| kafka.tuning.mutant.as_ref().is_some_and(|name| name != NO_MUTANT))
     }
 
     /// Whether the agent can report the event `changed-line`.
-    #[doc(hidden)]
     pub fn watches_changes(&self) -> bool {
         self.apache.as_ref().is_some_and(|kafka| kafka.tuning.mutant.is_some() || kafka.changed_methods().is_some())
     }
 
-    #[doc(hidden)]
     pub fn has_upgrade(&self) -> bool {
         self.apache.as_ref().is_some_and(|kafka| kafka.upgrade.is_some())
     }

@@ -23,7 +23,6 @@ impl Api {
         Api { key: -1, name: "any request" }
     }
 
-    #[doc(hidden)]
     pub fn is_any(&self) -> bool {
         *self == Api::any()
     }

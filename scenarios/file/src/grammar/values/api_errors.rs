@@ -9,7 +9,6 @@
 use broker_types::ErrorCode::{self, *};
 
 /// An API whose requests `refuse-requests` can hit.
-#[non_exhaustive]
 pub struct ApiErrors {
     pub api: &'static str,
     /// The request has changed nothing.

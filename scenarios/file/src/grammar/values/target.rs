@@ -93,22 +93,6 @@ impl Target {
         )
     }
 
-    /// Whether it depends on the state of the cluster. Then it is resolved when its step fires.
-    #[must_use]
-    pub fn is_role(&self) -> bool {
-        matches!(
-            self,
-            Target::Leader(_)
-                | Target::Follower(..)
-                | Target::Isr(_)
-                | Target::Replicas(_)
-                | Target::ActiveController
-                | Target::EventNode
-                | Target::GroupCoordinator(_)
-                | Target::TransactionCoordinator(_)
-        )
-    }
-
     /// Whether the seed decides. A resolved schedule has no such targets.
     #[must_use]
     pub fn is_drawn(&self) -> bool {

@@ -8,7 +8,6 @@ use serde::Serialize;
 /// The settings that shape the Produce requests of a transactional producer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub struct Batching {
     /// `linger.ms`, at most 5s. 5ms by default.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -47,7 +47,6 @@ pub struct Fetching {
 /// part.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub struct FetchRequests {
     /// `client.rack`: the consumers read from the replica in this rack, even if it is a follower (KIP-392). Must be one
     /// of the cluster's `racks`. Brokers use the rack-aware `replica.selector.class` unless you set another.
@@ -87,7 +86,6 @@ impl From<FetchRequests> for Fetching {
 /// Where a consumer starts if it has no valid offset.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum AutoOffsetReset {
     /// At the start of the log.
     #[default]

@@ -44,7 +44,6 @@ pub enum Workload {
 
 impl Workload {
     /// The topics that its members subscribe to. Empty without a group.
-    #[doc(hidden)]
     pub fn subscribed(&self) -> Vec<&str> {
         match self {
             Workload::Consume(consume) if consume.group.is_some() => consume.topics().collect(),
@@ -261,7 +260,6 @@ impl Consume {
         }
     }
 
-    #[doc(hidden)]
     pub fn topics(&self) -> impl Iterator<Item = &str> {
         std::iter::once(&self.topic).chain(&self.other_topics).map(String::as_str)
     }
@@ -378,7 +376,6 @@ pub struct GroupMembership {
 /// How partitions are distributed among members.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum GroupAssignor {
     /// Each topic is divided into contiguous ranges.
     Range,
@@ -388,7 +385,6 @@ pub enum GroupAssignor {
 
 impl GroupAssignor {
     /// Its name in `group.consumer.assignors`.
-    #[doc(hidden)]
     pub fn name(self) -> &'static str {
         match self {
             GroupAssignor::Range => "range",
@@ -400,7 +396,6 @@ impl GroupAssignor {
 /// How members name their topics.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Subscription {
     /// With a list of names.
     #[default]
@@ -470,7 +465,6 @@ pub enum GroupProtocol {
 
 impl GroupProtocol {
     /// The word in the brokers' keys for its sessions. `None` if members choose them.
-    #[doc(hidden)]
     pub fn keyword(self) -> Option<&'static str> {
         match self {
             Self::Classic | Self::Cooperative => None,
@@ -481,7 +475,6 @@ impl GroupProtocol {
     }
 
     /// Whether members of other protocols can be in the same group.
-    #[doc(hidden)]
     pub fn can_mix(self) -> bool {
         !matches!(self, Self::Streams | Self::Share)
     }

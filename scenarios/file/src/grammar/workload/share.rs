@@ -9,7 +9,6 @@ use serde::Serialize;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ShareConsume {
     /// The topic to read.
     pub topic: String,

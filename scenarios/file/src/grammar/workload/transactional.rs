@@ -68,7 +68,6 @@ pub struct Transform {
 }
 
 impl Transform {
-    #[doc(hidden)]
     pub fn membership(&self) -> GroupMembership {
         GroupMembership {
             members: self.members,
@@ -259,7 +258,6 @@ pub struct Transactional<'a> {
 
 impl Workload {
     /// The `client.rack` of its consumers.
-    #[doc(hidden)]
     pub fn rack(&self) -> Option<&str> {
         match self {
             Workload::Consume(clients) => clients.fetching.rack.as_deref(),

@@ -45,7 +45,7 @@ const EPISODES: [Kind; 21] = [
     with_restart(|draw| draw.refuse_each(Refusal::Unexpected)),
     with_restart(|draw| draw.refuse(&COMMITS, Refusal::Fatal)),
     survivable(|draw| draw.lose(Action::DropResponse, &COMMITS)),
-    with_restart(|draw| draw.before(&WORK, Action::skip_time(DOWN))),
+    with_restart(|draw| draw.before(&WORK, Action::SkipTime(scenarios_file::SkipTime { by: DOWN }))),
     with_restart(|draw| draw.before(&WORK, Action::RestartCommand(command_down(DOWN)))),
     with_restart(|draw| draw.kill_with_unsent_records(true)),
     with_restart(|draw| draw.refuse(ApiKey::ALL, Refusal::Fatal)),
@@ -96,7 +96,7 @@ fn power_off() -> Action {
 }
 
 fn hold_writes(lasts: SimDuration) -> Action {
-    Action::hold_requests(steps::api(Produce), lasts)
+    Action::HoldRequests(scenarios_file::HoldRequests { api: steps::api(Produce), lasts: Some(lasts) })
 }
 
 /// The request that has fired the step.

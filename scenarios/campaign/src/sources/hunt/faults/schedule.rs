@@ -35,7 +35,7 @@ fn shapes(subject: &Subject) -> Episode {
     subject
         .shapes
         .iter()
-        .map(|shape| crate::sources::steps::at(SimDuration::default(), Action::shape_input(*shape)))
+        .map(|shape| crate::sources::steps::at(SimDuration::default(), Action::ShapeInput(scenarios_file::ShapeInput { by: *shape })))
         .collect()
 }
 

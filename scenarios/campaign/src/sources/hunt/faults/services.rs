@@ -62,7 +62,11 @@ fn mixed(dice: &mut Dice, way: Way<'_>, mut groups: Vec<Vec<Action>>) -> Vec<Ste
 fn broken_messages() -> Vec<Vec<Action>> {
     let ends = [(Reset, Middle), (Close, Start), (Close, Middle), (Close, End)];
     let breaks = ends.map(|(how, at)| Action::BreakConnection(BreakConnection::new(how, at)));
-    breaks.into_iter().chain([Action::split_message(BETWEEN_HALVES)]).map(|action| vec![action]).collect()
+    breaks
+        .into_iter()
+        .chain([Action::SplitMessage(scenarios_file::MessageDelay { by: BETWEEN_HALVES })])
+        .map(|action| vec![action])
+        .collect()
 }
 
 /// The client loses its connection, and does not get a new one at once. A silent connection is what a server leaves
@@ -87,7 +91,8 @@ impl System {
         let may_end = |name: &String| may_restart && self.supervised.contains(name);
         for ((client, server), [requests, answers]) in &self.conversations {
             let (request, answer) = ((&**client, &**server, *requests), (&**server, &**client, *answers));
-            let late = Action::delay_message(SimDuration::from_secs(dice.of([2, 12])));
+            let late =
+                Action::DelayMessage(scenarios_file::MessageDelay { by: SimDuration::from_secs(dice.of([2, 12])) });
             let cut = Action::CutConnection(NoArguments {});
             episodes.push(spread(dice, answer, 2 * SHOTS, &cut));
             episodes.push(spread(dice, request, 2 * SHOTS, &late));
