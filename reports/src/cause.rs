@@ -105,8 +105,6 @@ pub const OWN_CHECK: &str = "own-check";
 pub const NO_NODE_FAILURE: &str = "no-node-failure";
 pub const NO_EXCEPTION: &str = "no-exception";
 pub const NO_DEADLOCK: &str = "no-deadlock";
-/// Begins the last line of their evidence.
-pub const GROUPED_AS: &str = checker::cite::GROUPED_AS;
 
 /// What a failure inside a node has in common with others: `NullPointerException in Partition.makeLeader`.
 #[must_use]
@@ -174,15 +172,8 @@ pub fn first_record(report: &RunReport) -> Option<&Subject> {
     first(report)?.subject.as_ref().filter(|subject| subject.offset.is_some())
 }
 
-/// The life of a record, by the name of its partition; `None` if there is no such partition.
-#[must_use]
-pub fn life_of(timeline: &Timeline, subject: &Subject) -> Option<Vec<Step>> {
-    let (partition, offset) = record(timeline, subject, None)?;
-    Some(life(timeline, partition, offset))
-}
-
-/// Like [`life_of`], but handles a name that several topics had. For the subject of the first violation, it uses the topic
-/// that existed at the time of that violation.
+/// The life of a record, by the name of its partition; `None` if there is no such partition. If several topics had the
+/// name, the subject of the first violation is in the topic that existed at the time of that violation.
 #[must_use]
 pub fn life_in(report: &RunReport, subject: &Subject) -> Option<Vec<Step>> {
     let violation = first(report).filter(|first| first.subject.as_ref() == Some(subject));

@@ -133,12 +133,6 @@ impl Kafka {
         self.first_lines.iter().chain(&self.last_lines)
     }
 
-    /// Whether a line has all of these parts.
-    #[must_use]
-    pub fn has_logged(&self, parts: &[&str]) -> bool {
-        self.lines_with(parts).next().is_some()
-    }
-
     /// The time, the node and the text of each line that has all of these parts.
     pub fn lines_with(&self, parts: &[&str]) -> impl Iterator<Item = (Duration, NodeId, &str)> {
         let found = self.lines().filter(|line| parts.iter().all(|part| line.text.contains(part)));

@@ -57,8 +57,8 @@ pub use assumptions::{Assumption, AssumptionKind, ShortTimer};
 pub use campaign::{AllowedRuns, CampaignReport, FailureReport, Guarantee, ScenarioRuns};
 pub use campaign_page::campaign_page;
 pub use cause::{
-    AT_MOST, GROUPED_AS, NO_DEADLOCK, NO_EXCEPTION, NO_NODE_FAILURE, OWN_CHECK, documented_reason, documented_rule,
-    failure, first_check, first_group, first_record, group_of, known_limit, life_in, life_of,
+    AT_MOST, NO_DEADLOCK, NO_EXCEPTION, NO_NODE_FAILURE, OWN_CHECK, documented_reason, documented_rule, failure,
+    first_check, first_group, first_record, group_of, known_limit, life_in,
 };
 pub use checked::{Checked, check_json};
 pub use hex::{Fingerprint, Seed};

@@ -51,7 +51,7 @@ impl Observations {
     }
 
     /// Merges observations until at most `target` are left, or merging more makes no sense.
-    pub fn thin(&mut self, target: usize) {
+    pub(crate) fn thin(&mut self, target: usize) {
         let mut resolution = self.resolution.max(FIRST_RESOLUTION);
         while self.kept.len() > target && resolution <= LAST_RESOLUTION {
             self.kept = merged(std::mem::take(&mut self.kept), resolution);

@@ -97,7 +97,7 @@ impl<T> Sender<T> {
     }
 
     /// Changes the value in place and wakes all waiting tasks.
-    pub fn send_modify(&self, change: impl FnOnce(&mut T)) {
+    pub(crate) fn send_modify(&self, change: impl FnOnce(&mut T)) {
         let tasks = {
             let mut value = self.0.lock();
             change(&mut value);

@@ -760,7 +760,7 @@ impl Config {
     }
 
     #[must_use]
-    pub fn voter_ids(&self) -> Vec<NodeId> {
+    pub(crate) fn voter_ids(&self) -> Vec<NodeId> {
         self.voters.iter().map(|voter| voter.id).collect()
     }
 }

@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The time for the handshake of TLS and a login together.
-pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// The shortest time between two renewals of a session, as in Kafka.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 const ANONYMOUS: &str = "User:ANONYMOUS";
@@ -145,7 +145,7 @@ impl Gate {
         self.tls.as_ref().zip(former.tls.as_ref()).map_or(Ok(()), |(new, former)| new.check_names(former))
     }
 
-    /// Completes TLS and SASL within [`LOGIN_TIMEOUT`]. Later requests may have `max_frame_bytes`.
+    /// Completes TLS and SASL within `LOGIN_TIMEOUT`. Later requests may have `max_frame_bytes`.
     ///
     /// # Errors
     /// See [`Refused`].

@@ -24,7 +24,7 @@ mod trust;
 
 pub use certificates::TestCertificates;
 pub use connector::Connector;
-pub use gate::{Admitted, Credentials, Gate, LOGIN_TIMEOUT, Refused, Session};
+pub use gate::{Admitted, Credentials, Gate, Refused, Session};
 pub use mechanism::Mechanism;
 pub use scram::ScramKeys;
 pub use settings::{ClientSettings, ListenerSettings, Protocol, SettingError};

@@ -201,7 +201,6 @@ fn cleaned(pass: &mut Pass, batch: &Batch, end: Offset) -> Option<Batch> {
             (BatchSummary { producer: None, is_transactional: false, is_control: false, ..empty }, None, Vec::new())
         }
         Remains::Nothing => return None,
-        other => panic!("the model does not handle {other:?}"),
     };
     Some(Batch { summary, horizon, records, aborted })
 }

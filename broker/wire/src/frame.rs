@@ -9,7 +9,7 @@ use bytes::{Buf, Bytes, BytesMut};
 pub const PREFIX: usize = 4;
 
 /// The smallest buffer space that a reader reserves in the middle of a frame, in bytes.
-pub const STEP: usize = 4096;
+pub(crate) const STEP: usize = 4096;
 
 /// A buffer is not reused after a frame larger than this: its memory is freed with the frame.
 const KEEP: usize = 64 << 10;

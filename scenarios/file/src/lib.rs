@@ -21,33 +21,31 @@ mod read;
 mod suggestions;
 mod supported;
 mod write;
-pub use catalog::check_for;
 pub use catalog::release_suite::kept_names;
-pub use catalog::{CatalogEntry, Loaded, check, find, list_catalog, nearest_name, new_template};
+pub use catalog::{CatalogEntry, Loaded, check, check_for, find, list_catalog, nearest_name, new_template};
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 pub use document::{Field, Node};
 pub use grammar::action::arguments::*;
 pub use grammar::action::connections::{BreakConnection, ConnectionEnd, MessagePoint};
-pub use grammar::action::event::DISK_POINTS;
-pub use grammar::action::event::{Event, EventKind};
-pub use grammar::action::external_clients::MessageDelay;
+pub use grammar::action::event::{DISK_POINTS, Event, EventKind};
 pub use grammar::action::external_clients::{
-    CommandDelays, CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime,
+    CommandDelays, CommandDown, CommandPause, HoldRequests, LONGEST_SKIP, MAX_INSTANCES, MessageDelay, OUTSIDE_ACTIONS,
+    RefuseRequests, SkipTime,
 };
-pub use grammar::action::external_clients::{LONGEST_SKIP, MAX_INSTANCES, OUTSIDE_ACTIONS};
 pub use grammar::action::input_shapes::{InputShape, ShapeInput};
 pub use grammar::action::nemesis_rule::*;
 pub use grammar::action::node_edits::{DamageFile, FileDamage, LimitFiles, NodeChange, Reconfigure};
 pub use grammar::action::thread_delays::{NodeDelays, ThreadDelays};
-pub use grammar::action::{ACTIONS, Action, ActionInfo, Cost, NemesisRule, Pool, Step, Trigger};
-pub use grammar::action::{STORE_ACTIONS, UPGRADE_ACTIONS};
+pub use grammar::action::{
+    ACTIONS, Action, ActionInfo, Cost, NemesisRule, Pool, STORE_ACTIONS, Step, Trigger, UPGRADE_ACTIONS,
+};
 pub use grammar::client_kind::ClientKind;
 pub use grammar::cluster::given_settings::Given;
-pub use grammar::cluster::software::Software;
-pub use grammar::cluster::software::{Agent, Defaults, Formatted, Installation, METADATA_VERSION, NO_MUTANT, Tuning};
+pub use grammar::cluster::software::{
+    Agent, Defaults, Formatted, Installation, METADATA_VERSION, NO_MUTANT, Software, Tuning,
+};
 pub use grammar::cluster::{Cluster, Config, Omitted, Topic};
-pub use grammar::kafka_configs::is_usable_setting;
-pub use grammar::kafka_configs::{ConfigKey, ConfigScope, config_keys};
+pub use grammar::kafka_configs::{ConfigKey, ConfigScope, config_keys, is_usable_setting};
 pub use grammar::limits::Limit;
 pub use grammar::preset::{OmittedTimers, Preset};
 pub use grammar::run::{Budget, Heal, Run};
@@ -69,11 +67,9 @@ pub use import::broker_configs::compose;
 pub use import::described_cluster::is_simulated;
 pub use import::overrides::Overrides;
 pub use import::properties::{check_client_security, read_properties};
-pub use read::parse_for;
-pub use read::{MAX_FILE_BYTES, parse, parse_bytes, parse_seed};
+pub use read::{MAX_FILE_BYTES, parse, parse_bytes, parse_for, parse_seed};
 pub use suggestions::closest as closest_word;
-pub use supported::check_supported;
-pub use supported::{broken_rule, check_supported_for, config_warnings};
+pub use supported::{broken_rule, check_supported, check_supported_for, config_warnings};
 
 #[cfg(test)]
 mod docs_tests;

@@ -148,7 +148,7 @@ impl ControllerRequest {
 
     /// Whether its response, even a refusal, depends on which topics exist and how many partitions they have.
     #[must_use]
-    pub fn describes_topics(&self) -> bool {
+    pub(crate) fn describes_topics(&self) -> bool {
         matches!(
             self,
             ControllerRequest::CreateTopics { .. }

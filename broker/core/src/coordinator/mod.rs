@@ -157,7 +157,7 @@ impl<S: Replay, R> Coordinator<S, R> {
     }
 
     /// Ends loading after the last batch, because compaction may have removed the records before `loads_until`.
-    pub fn finish_loading(&mut self) {
+    pub(crate) fn finish_loading(&mut self) {
         self.versions[0].end = self.versions[0].end.max(self.loads_until);
     }
 
@@ -180,7 +180,11 @@ impl<S: Replay, R> Coordinator<S, R> {
     /// # Panics
     ///
     /// When the log is not loaded yet.
-    pub fn propose_in(&mut self, transaction: Option<Transactional>, records: Vec<S::Record>) -> Batch<S::Record> {
+    pub(crate) fn propose_in(
+        &mut self,
+        transaction: Option<Transactional>,
+        records: Vec<S::Record>,
+    ) -> Batch<S::Record> {
         assert!(self.is_loaded(), "records proposed at {}, but not loaded up to {}", self.end(), self.loads_until);
         let base = self.end();
         let is_marker = matches!(transaction, Some(Transactional::Marker { .. }));

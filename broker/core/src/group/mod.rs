@@ -35,7 +35,7 @@ pub use assignors::Assignor;
 pub use config::{ConsumerGroupConfig, GroupConfig, GroupDefault, MigrationPolicy};
 pub use refusal::refused;
 pub use share::{StateAnswer, StateRequest, Ticket};
-pub use state::{CommittedOffset, Groups};
+pub use state::Groups;
 
 use crate::coordinator::{self, Batch, Call, Coordinated, Machine, Parked, Runtime, Timers, after_append};
 use crate::metadata::MetadataImage;

@@ -21,7 +21,7 @@ use share_group::{ShareGroup, Sharers};
 use std::sync::Arc;
 use streams_group::{Streams, StreamsGroup};
 
-pub type CommittedOffset = Arc<OffsetCommitValue>;
+pub(crate) type CommittedOffset = Arc<OffsetCommitValue>;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Group {

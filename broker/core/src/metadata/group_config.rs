@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub const ASSIGNMENT_INTERVAL: &str = "consumer.assignment.interval.ms";
-pub const HEARTBEAT_INTERVAL: &str = "consumer.heartbeat.interval.ms";
-pub const SESSION_TIMEOUT: &str = "consumer.session.timeout.ms";
+pub(crate) const ASSIGNMENT_INTERVAL: &str = "consumer.assignment.interval.ms";
+pub(crate) const HEARTBEAT_INTERVAL: &str = "consumer.heartbeat.interval.ms";
+pub(crate) const SESSION_TIMEOUT: &str = "consumer.session.timeout.ms";
 
 /// Kafka 4.3's group keys, sorted by name.
 pub const GROUP_KEYS: [TopicKey; 17] = [
@@ -93,7 +93,7 @@ const LIMITS: [(&str, [(&str, i64); 2]); 13] = [
 ///
 /// # Errors
 /// A message for people, if the value is too low or too high.
-pub fn check_group_limits(key: &str, value: &str, properties: &BTreeMap<String, String>) -> Result<(), String> {
+pub(crate) fn check_group_limits(key: &str, value: &str, properties: &BTreeMap<String, String>) -> Result<(), String> {
     let (Some([min, max]), Ok(value)) = (limits(key, properties), value.trim().parse::<i64>()) else { return Ok(()) };
     if value < min.1 {
         return Err(format!("{value} is less than {} ({})", min.0, min.1));

@@ -18,9 +18,8 @@ pub(crate) use config_rules::{check_local_retention, check_tiering};
 pub use delta::{BrokerDelta, LocalChanges, MetadataDelta, PartitionDelta};
 pub(crate) use features::ELIGIBLE_LEADERS;
 pub use features::{FEATURES, Feature, KRAFT_VERSION, LOG_CLEANUP, SHARE_GROUPS, STREAMS_GROUPS};
-pub use group_config::{
-    ASSIGNMENT_INTERVAL, GROUP_KEYS, GroupSettings, HEARTBEAT_INTERVAL, SESSION_TIMEOUT, check_group_limits,
-};
+pub(crate) use group_config::{ASSIGNMENT_INTERVAL, HEARTBEAT_INTERVAL, SESSION_TIMEOUT, check_group_limits};
+pub use group_config::{GROUP_KEYS, GroupSettings};
 pub use image::{
     BrokerRegistration, ControllerRegistration, LOST_DIRECTORY, MetadataImage, PartitionRegistration, QuotaEntity,
     ReplayError, SecurityImage, TopicImage, UNASSIGNED_DIRECTORY,
@@ -30,6 +29,6 @@ pub use internal_topics::{STORE_ID, missing_settings, required_settings};
 pub(crate) use start::Start;
 pub(crate) use topic_config::listed_replica;
 pub use topic_config::{
-    CLEANER_KEYS, ConfigSource, ConfigValue, Support, THROTTLE_KEYS, TOPIC_KEYS, TopicConfigs, TopicKey,
-    UNCLEAN_LEADER_ELECTION, Values,
+    ConfigSource, ConfigValue, Support, THROTTLE_KEYS, TOPIC_KEYS, TopicConfigs, TopicKey, UNCLEAN_LEADER_ELECTION,
+    Values,
 };

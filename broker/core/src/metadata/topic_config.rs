@@ -135,7 +135,7 @@ pub const TOPIC_KEYS: [TopicKey; 34] = [
 ];
 
 /// Kafka 4.3's broker keys for its log cleaner. They can change while a broker runs, but topics have no keys for them.
-pub const CLEANER_KEYS: [TopicKey; 6] = [
+pub(crate) const CLEANER_KEYS: [TopicKey; 6] = [
     broker_only(Long(0), "15000", &[("log.cleaner.backoff.ms", 1)]),
     broker_only(Long(i64::MIN), "134217728", &[("log.cleaner.dedupe.buffer.size", 1)]),
     broker_only(Ratio, "0.9", &[("log.cleaner.io.buffer.load.factor", 1)]),
@@ -284,7 +284,7 @@ impl Values {
     }
 
     #[must_use]
-    pub fn is_list(self) -> bool {
+    pub(crate) fn is_list(self) -> bool {
         matches!(self, ListOf(_) | AnyList | Replicas)
     }
 }
@@ -355,7 +355,7 @@ impl<'a> TopicConfigs<'a> {
 
     /// The configuration of a topic that has these values of its own.
     #[must_use]
-    pub fn with_own(self, values: &'a OrdMap<Arc<str>, Arc<str>>) -> Self {
+    pub(crate) fn with_own(self, values: &'a OrdMap<Arc<str>, Arc<str>>) -> Self {
         TopicConfigs { topic: Some(values), ..self }
     }
 

@@ -106,7 +106,7 @@ impl LogView {
 
     /// The largest epoch of the log that is at most `epoch`, and its end, exclusive. If there is none: the log start.
     #[must_use]
-    pub fn end_for_epoch(&self, epoch: LeaderEpoch) -> OffsetAndEpoch {
+    pub(crate) fn end_for_epoch(&self, epoch: LeaderEpoch) -> OffsetAndEpoch {
         let after = self.epochs.partition_point(|entry| entry.epoch <= epoch);
         let end = self.epochs.get(after).map_or(self.end, |next| next.start);
         match after.checked_sub(1).and_then(|at| self.epochs.get(at)) {

@@ -137,9 +137,9 @@ pub struct RaftConfig {
 
 impl RaftConfig {
     /// The longest pause before a request is sent again.
-    pub const MAX_RETRY_BACKOFF: Duration = Duration::from_secs(1);
+    pub(crate) const MAX_RETRY_BACKOFF: Duration = Duration::from_secs(1);
     /// An observer is listed in DescribeQuorum for this long after its last fetch.
-    pub const OBSERVER_SESSION: Duration = Duration::from_secs(300);
+    pub(crate) const OBSERVER_SESSION: Duration = Duration::from_secs(300);
 
     /// Kafka's defaults.
     #[must_use]

@@ -143,7 +143,6 @@ impl Driver {
                 }
                 let _ = reply.send(response);
             }
-            other => unreachable!("the driver lacks {other:?}"),
         }
     }
 

@@ -94,7 +94,6 @@ impl From<Refused> for End {
         match refused {
             Refused::Gone(error) => End::Io(error),
             Refused::Closed(reason, why) => End::NotAdmitted(reason, why),
-            _ => End::Refused("not-admitted"),
         }
     }
 }

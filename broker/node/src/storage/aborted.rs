@@ -8,7 +8,7 @@ use broker_types::{AbortedTransaction, Offset};
 use std::sync::Arc;
 
 /// Finds the aborted transactions that have records in what was read. See [`super::Log::aborted_from`].
-pub struct AbortedSearch {
+pub(crate) struct AbortedSearch {
     /// The segment that contains `from`, and all later ones.
     pub(super) segments: Vec<SegmentView>,
     pub(super) from: Offset,

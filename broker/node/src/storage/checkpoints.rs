@@ -14,7 +14,7 @@ use std::path::Path;
 
 /// Writes offsets by partition: `recovery-point-offset-checkpoint`, `replication-offset-checkpoint` (high watermarks) and
 /// `log-start-offset-checkpoint`.
-pub async fn write_offset_checkpoint(
+pub(crate) async fn write_offset_checkpoint(
     disk: &dyn Disk,
     path: &Path,
     offsets: &BTreeMap<TopicPartition, Offset>,
@@ -27,7 +27,7 @@ pub async fn write_offset_checkpoint(
 }
 
 /// Reads the file of [`write_offset_checkpoint`]; empty if it is missing.
-pub async fn read_offset_checkpoint(
+pub(crate) async fn read_offset_checkpoint(
     disk: &dyn Disk,
     path: &Path,
 ) -> Result<BTreeMap<TopicPartition, Offset>, StorageError> {
@@ -52,7 +52,11 @@ pub struct EpochEntry {
 }
 
 /// Writes a log's `leader-epoch-checkpoint`.
-pub async fn write_epoch_checkpoint(disk: &dyn Disk, path: &Path, entries: &[EpochEntry]) -> Result<(), StorageError> {
+pub(crate) async fn write_epoch_checkpoint(
+    disk: &dyn Disk,
+    path: &Path,
+    entries: &[EpochEntry],
+) -> Result<(), StorageError> {
     let mut text = format!("0\n{}\n", entries.len());
     for EpochEntry { epoch, start } in entries {
         let _ = writeln!(text, "{epoch} {start}");
@@ -61,7 +65,7 @@ pub async fn write_epoch_checkpoint(disk: &dyn Disk, path: &Path, entries: &[Epo
 }
 
 /// Reads the file of [`write_epoch_checkpoint`]; empty if it is missing.
-pub async fn read_epoch_checkpoint(disk: &dyn Disk, path: &Path) -> Result<Vec<EpochEntry>, StorageError> {
+pub(crate) async fn read_epoch_checkpoint(disk: &dyn Disk, path: &Path) -> Result<Vec<EpochEntry>, StorageError> {
     let mut entries = Vec::new();
     for line in checkpoint_lines(disk, path).await? {
         let mut words = line.split(' ');
@@ -103,7 +107,7 @@ pub struct PartitionMetadata {
 }
 
 /// Does not sync the file. After a power loss it may be missing or invalid.
-pub async fn write_partition_metadata(
+pub(crate) async fn write_partition_metadata(
     disk: &dyn Disk,
     path: &Path,
     metadata: PartitionMetadata,
@@ -111,7 +115,10 @@ pub async fn write_partition_metadata(
     write_unsynced(disk, path, format!("version: 0\ntopic_id: {}", metadata.topic_id).into()).await
 }
 
-pub async fn read_partition_metadata(disk: &dyn Disk, path: &Path) -> Result<Option<PartitionMetadata>, StorageError> {
+pub(crate) async fn read_partition_metadata(
+    disk: &dyn Disk,
+    path: &Path,
+) -> Result<Option<PartitionMetadata>, StorageError> {
     let Some(text) = read_text(disk, path).await? else { return Ok(None) };
     let field = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
     match (field("version"), field("topic_id").and_then(|id| Uuid::parse(id.trim_end()))) {
@@ -129,7 +136,11 @@ pub struct MetaProperties {
     pub directory_id: Option<DirectoryId>,
 }
 
-pub async fn write_meta_properties(disk: &dyn Disk, path: &Path, meta: &MetaProperties) -> Result<(), StorageError> {
+pub(crate) async fn write_meta_properties(
+    disk: &dyn Disk,
+    path: &Path,
+    meta: &MetaProperties,
+) -> Result<(), StorageError> {
     let mut text = format!("#\ncluster.id={}\n", meta.cluster_id);
     if let Some(id) = meta.directory_id {
         let _ = writeln!(text, "directory.id={id}");
@@ -142,7 +153,7 @@ pub async fn write_meta_properties(disk: &dyn Disk, path: &Path, meta: &MetaProp
 ///
 /// # Errors
 /// The disk's; `Corrupt` also for another version.
-pub async fn read_meta_properties(disk: &dyn Disk, path: &Path) -> Result<Option<MetaProperties>, StorageError> {
+pub(crate) async fn read_meta_properties(disk: &dyn Disk, path: &Path) -> Result<Option<MetaProperties>, StorageError> {
     let Some(text) = read_text(disk, path).await? else { return Ok(None) };
     let property = |key: &str| {
         let pairs = text.lines().map(str::trim).filter(|line| !line.starts_with(['#', '!']));
@@ -197,12 +208,16 @@ impl CleanShutdown {
 }
 
 /// Call this after everything else is synced.
-pub async fn write_clean_shutdown(disk: &dyn Disk, path: &Path, mark: CleanShutdown) -> Result<(), StorageError> {
+pub(crate) async fn write_clean_shutdown(
+    disk: &dyn Disk,
+    path: &Path,
+    mark: CleanShutdown,
+) -> Result<(), StorageError> {
     write_whole(disk, path, serde_json::to_vec(&mark).expect("two numbers").into()).await
 }
 
 /// Treats an invalid file as missing, because recovery is always safe.
-pub async fn read_clean_shutdown(disk: &dyn Disk, path: &Path) -> Result<Option<CleanShutdown>, StorageError> {
+pub(crate) async fn read_clean_shutdown(disk: &dyn Disk, path: &Path) -> Result<Option<CleanShutdown>, StorageError> {
     match read_text(disk, path).await {
         Ok(text) => {
             Ok(text.and_then(|text| serde_json::from_str(&text).ok()).filter(|mark: &CleanShutdown| mark.version == 0))
@@ -213,7 +228,7 @@ pub async fn read_clean_shutdown(disk: &dyn Disk, path: &Path) -> Result<Option<
 }
 
 /// Removes the file durably. Call this before the first write to any log.
-pub async fn remove_clean_shutdown(disk: &dyn Disk, path: &Path) -> Result<(), StorageError> {
+pub(crate) async fn remove_clean_shutdown(disk: &dyn Disk, path: &Path) -> Result<(), StorageError> {
     remove_durably(disk, path).await
 }
 

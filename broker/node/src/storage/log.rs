@@ -204,7 +204,7 @@ impl Log {
 
     /// The base offset of the active segment.
     #[must_use]
-    pub fn active_base(&self) -> Offset {
+    pub(crate) fn active_base(&self) -> Offset {
         self.active().base
     }
 
@@ -227,7 +227,7 @@ impl Log {
     }
 
     /// Applies a new topic configuration from the next append on.
-    pub fn set_config(&mut self, config: LogConfig) {
+    pub(crate) fn set_config(&mut self, config: LogConfig) {
         self.config = config;
     }
 
@@ -333,7 +333,7 @@ impl Log {
 
     /// Completes the indexes of aborted transactions after [`Log::open`], which cannot know where a transaction began. `aborted` are
     /// those with a marker at or after [`LoadedLog::recovered_from`], in order.
-    pub async fn restore_aborted(&mut self, aborted: Vec<AbortedTransaction>) -> Result<(), StorageError> {
+    pub(crate) async fn restore_aborted(&mut self, aborted: Vec<AbortedTransaction>) -> Result<(), StorageError> {
         for one in aborted {
             let segment = self.holding(one.marker);
             self.open_aborted(segment).await?;
@@ -344,7 +344,7 @@ impl Log {
 
     /// Prepares the search for aborted transactions in a read from `from`; `None` if there are none.
     #[must_use]
-    pub fn aborted_from(&self, from: Offset) -> Option<AbortedSearch> {
+    pub(crate) fn aborted_from(&self, from: Offset) -> Option<AbortedSearch> {
         let segments = &self.segments[self.holding(from)..];
         let has_any = segments.iter().any(|segment| segment.aborted.as_ref().is_some_and(|index| index.count() > 0));
         has_any.then(|| AbortedSearch { segments: segments.iter().map(Segment::view).collect(), from })
@@ -435,20 +435,20 @@ impl Log {
 
     /// Reads the headers from the batch that contains `from` to the current end.
     #[must_use]
-    pub fn scan(&self, from: Offset) -> Scan {
+    pub(crate) fn scan(&self, from: Offset) -> Scan {
         let first = self.holding(from);
         Scan::new(self.segments[first..].iter().map(Segment::view).collect(), from)
     }
 
     /// Searches for the first record whose timestamp is not less than `timestamp`. `max_bytes` limits decompression.
     #[must_use]
-    pub fn offset_for_timestamp(&self, timestamp: i64, max_bytes: usize) -> TimeSearch {
+    pub(crate) fn offset_for_timestamp(&self, timestamp: i64, max_bytes: usize) -> TimeSearch {
         self.time_search(Some(timestamp), max_bytes)
     }
 
     /// Searches for the first record with the largest timestamp in the log (KIP-734).
     #[must_use]
-    pub fn offset_of_max_timestamp(&self, max_bytes: usize) -> TimeSearch {
+    pub(crate) fn offset_of_max_timestamp(&self, max_bytes: usize) -> TimeSearch {
         self.time_search(None, max_bytes)
     }
 
@@ -459,7 +459,7 @@ impl Log {
     }
 
     /// Moves the log's start up, never down. Returns whether it moved. [`Log::remove_segments_below_start`] frees the space.
-    pub fn advance_log_start(&mut self, to: Offset) -> bool {
+    pub(crate) fn advance_log_start(&mut self, to: Offset) -> bool {
         assert!(to <= self.end, "log start {to} beyond the log end {}", self.end);
         let moved = to > self.log_start;
         self.log_start = self.log_start.max(to);
@@ -468,7 +468,7 @@ impl Log {
 
     /// Removes the segments that end at or below the log's start, except the active one. Their files are left for
     /// [`RemovedSegments::delete`].
-    pub fn remove_segments_below_start(&mut self) -> RemovedSegments {
+    pub(crate) fn remove_segments_below_start(&mut self) -> RemovedSegments {
         let count = self.segments.iter().skip(1).take_while(|next| next.base <= self.log_start).count();
         let segments = self.segments.drain(..count).collect();
         let first = self.segments[0].base;
@@ -481,7 +481,7 @@ impl Log {
     ///
     /// The recovery point moves back with the log's end. **Checkpoint it before the next append.** Otherwise, after a power loss, the
     /// old checkpoint would count bytes as synced that never were (KAFKA-10101).
-    pub async fn truncate_to(&mut self, offset: Offset) -> Result<Option<Truncation>, StorageError> {
+    pub(crate) async fn truncate_to(&mut self, offset: Offset) -> Result<Option<Truncation>, StorageError> {
         let from = self.end;
         if offset >= from {
             return Ok(None);
@@ -516,7 +516,7 @@ impl Log {
 
     /// Removes all batches. The log continues at `offset`. As after [`Log::truncate_to`], checkpoint the recovery point before the
     /// next append.
-    pub async fn truncate_fully_and_start_at(&mut self, offset: Offset) -> Result<(), StorageError> {
+    pub(crate) async fn truncate_fully_and_start_at(&mut self, offset: Offset) -> Result<(), StorageError> {
         self.truncations += 1;
         self.tail.clear();
         (self.end, self.log_start) = (offset, offset);
@@ -578,7 +578,7 @@ impl Log {
         self.recovery_point = self.recovery_point.max(flushed.end.min(self.end));
     }
 
-    pub async fn flush_now(&mut self) -> Result<(), StorageError> {
+    pub(crate) async fn flush_now(&mut self) -> Result<(), StorageError> {
         let flushed = self.flush().run().await?;
         self.flushed(flushed);
         Ok(())
@@ -681,16 +681,16 @@ impl Log {
 
 /// Segments that are no longer part of their log.
 #[must_use]
-pub struct RemovedSegments {
+pub(crate) struct RemovedSegments {
     env: SharedEnv,
     dir: PathBuf,
     segments: Vec<Segment>,
 }
 
 impl RemovedSegments {
-    /// Deletes the files, which may take long. Checkpoint the log's start first, and do not truncate the log before this ends: a
-    /// new segment could have the name of a deleted one.
-    pub async fn delete(self) -> Result<usize, StorageError> {
+    /// Deletes the files at once.
+    #[cfg(test)]
+    pub(crate) async fn delete(self) -> Result<usize, StorageError> {
         let count = self.segments.len();
         for segment in self.segments {
             segment.remove(self.env.disk(), &self.dir).await?;

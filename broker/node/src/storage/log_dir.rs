@@ -153,7 +153,7 @@ impl LogDir {
 
     /// The path of a partition's directory, which may not exist.
     #[must_use]
-    pub fn partition_path(&self, partition: &TopicPartition) -> PathBuf {
+    pub(crate) fn partition_path(&self, partition: &TopicPartition) -> PathBuf {
         self.root.join(partition.to_string())
     }
 
@@ -181,13 +181,9 @@ impl LogDir {
         disk.sync_dir(&self.root).await.doing("sync", &self.root)
     }
 
-    /// Removes the offsets of partitions that are not in the directory, because a crash interrupted their deletion. The next partition
-    /// of the same name would inherit them.
-    pub async fn remove_stale_offsets(&self, contents: &mut LogDirContents) -> Result<(), StorageError> {
-        self.remove_offsets_except(contents, &[]).await
-    }
-
-    async fn remove_offsets_except(
+    /// Removes the offsets of partitions that are neither in the directory nor `kept`, because a crash interrupted
+    /// their deletion. The next partition of the same name would inherit them.
+    pub(super) async fn remove_offsets_except(
         &self,
         contents: &mut LogDirContents,
         kept: &[TopicPartition],
@@ -215,7 +211,7 @@ impl LogDir {
     ///
     /// # Errors
     /// `Corrupt` if the directory belongs to another topic of the same name. Delete that one first.
-    pub async fn create_partition(
+    pub(crate) async fn create_partition(
         &self,
         partition: &TopicPartition,
         topic_id: TopicId,
@@ -245,7 +241,7 @@ impl LogDir {
     }
 
     /// Makes a new partition durable.
-    pub async fn sync_partition(&self, partition: &TopicPartition) -> Result<(), StorageError> {
+    pub(crate) async fn sync_partition(&self, partition: &TopicPartition) -> Result<(), StorageError> {
         let disk = self.env.disk();
         let path = self.partition_path(partition);
         let metadata = path.join(PARTITION_METADATA);
@@ -257,17 +253,21 @@ impl LogDir {
 
     /// Renames a partition's directory, which starts its deletion, and returns the new path. `unique` distinguishes several deletions
     /// of the same name. [`LogDir::finish_delete`] removes the files.
-    pub async fn begin_delete(&self, partition: &TopicPartition, unique: u128) -> Result<PathBuf, StorageError> {
+    pub(crate) async fn begin_delete(&self, partition: &TopicPartition, unique: u128) -> Result<PathBuf, StorageError> {
         self.set_aside(partition, unique, DELETED).await
     }
 
     /// Renames the directory of a partition that is not assigned to this broker. It is kept for the operator.
-    pub async fn set_aside_stray(&self, partition: &TopicPartition, unique: u128) -> Result<PathBuf, StorageError> {
+    pub(crate) async fn set_aside_stray(
+        &self,
+        partition: &TopicPartition,
+        unique: u128,
+    ) -> Result<PathBuf, StorageError> {
         self.set_aside(partition, unique, STRAY).await
     }
 
     /// Removes the files of a partition whose deletion has started.
-    pub async fn finish_delete(&self, path: &Path) -> Result<(), StorageError> {
+    pub(crate) async fn finish_delete(&self, path: &Path) -> Result<(), StorageError> {
         match self.env.disk().remove_dir_all(path).await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed.doing("remove", path),
@@ -291,29 +291,38 @@ impl LogDir {
     }
 
     /// Formats the directory: writes `meta.properties`.
-    pub async fn write_meta(&self, meta: &MetaProperties) -> Result<(), StorageError> {
+    pub(crate) async fn write_meta(&self, meta: &MetaProperties) -> Result<(), StorageError> {
         write_meta_properties(self.env.disk(), &self.file(META_PROPERTIES), meta).await
     }
 
     /// Marks the shutdown as clean. Call this after all logs are closed and all checkpoints are written.
-    pub async fn write_clean_shutdown(&self, mark: CleanShutdown) -> Result<(), StorageError> {
+    pub(crate) async fn write_clean_shutdown(&self, mark: CleanShutdown) -> Result<(), StorageError> {
         write_clean_shutdown(self.env.disk(), &self.file(CLEAN_SHUTDOWN), mark).await
     }
 
     /// Call this before the first write to any log.
-    pub async fn remove_clean_shutdown(&self) -> Result<(), StorageError> {
+    pub(crate) async fn remove_clean_shutdown(&self) -> Result<(), StorageError> {
         remove_clean_shutdown(self.env.disk(), &self.file(CLEAN_SHUTDOWN)).await
     }
 
-    pub async fn write_recovery_points(&self, offsets: &BTreeMap<TopicPartition, Offset>) -> Result<(), StorageError> {
+    pub(crate) async fn write_recovery_points(
+        &self,
+        offsets: &BTreeMap<TopicPartition, Offset>,
+    ) -> Result<(), StorageError> {
         write_offset_checkpoint(self.env.disk(), &self.file(RECOVERY_POINTS), offsets).await
     }
 
-    pub async fn write_high_watermarks(&self, offsets: &BTreeMap<TopicPartition, Offset>) -> Result<(), StorageError> {
+    pub(crate) async fn write_high_watermarks(
+        &self,
+        offsets: &BTreeMap<TopicPartition, Offset>,
+    ) -> Result<(), StorageError> {
         write_offset_checkpoint(self.env.disk(), &self.file(HIGH_WATERMARKS), offsets).await
     }
 
-    pub async fn write_log_starts(&self, offsets: &BTreeMap<TopicPartition, Offset>) -> Result<(), StorageError> {
+    pub(crate) async fn write_log_starts(
+        &self,
+        offsets: &BTreeMap<TopicPartition, Offset>,
+    ) -> Result<(), StorageError> {
         write_offset_checkpoint(self.env.disk(), &self.file(LOG_STARTS), offsets).await
     }
 

@@ -46,33 +46,34 @@ pub(crate) mod mem_disk;
 #[cfg(test)]
 mod tests;
 
-pub use aborted::AbortedSearch;
+pub(crate) use aborted::AbortedSearch;
 pub(crate) use aborted_index::{decode_aborted, encode_aborted};
-pub use checkpoints::{
-    CleanShutdown, EpochEntry, MetaProperties, PartitionMetadata, read_clean_shutdown, read_epoch_checkpoint,
-    read_meta_properties, read_offset_checkpoint, read_partition_metadata, remove_clean_shutdown, write_clean_shutdown,
-    write_epoch_checkpoint, write_meta_properties, write_offset_checkpoint, write_partition_metadata,
-};
+pub use checkpoints::{CleanShutdown, EpochEntry, MetaProperties, PartitionMetadata};
+pub(crate) use checkpoints::{read_epoch_checkpoint, read_meta_properties, write_epoch_checkpoint};
 pub(crate) use checksums::{Checksums, Listing};
 pub(crate) use cleaner::{CleanedSegment, Cleaning, IoLimits};
 pub(crate) use counter_file::CounterFile;
 pub use error::StorageError;
-pub use log::{Flush, Flushed, LoadedLog, Log, LogConfig, OpenLog, RemovedSegments, SegmentInfo, Truncation};
+pub(crate) use log::RemovedSegments;
+pub use log::{Flush, Flushed, LoadedLog, Log, LogConfig, OpenLog, SegmentInfo, Truncation};
 pub(crate) use log::{LogView, Recovery};
 pub(crate) use log_copy::LogCopy;
 pub use log_dir::{LogDir, LogDirContents, PartitionDir};
-pub use producer_snapshot::{
-    ProducerSnapshotEntry, list_producer_snapshots, read_producer_snapshot, remove_old_producer_snapshots,
-    remove_producer_snapshots_beyond, write_producer_snapshot,
+pub(crate) use producer_snapshot::{
+    ProducerSnapshotEntry, list_producer_snapshots, read_producer_snapshot, remove_producer_snapshots_beyond,
+    write_producer_snapshot,
 };
 pub(crate) use producer_snapshot::{entry, remove_producer_snapshots_below, row, thin_producer_snapshots};
-pub use quorum_state_file::{QuorumStateFile, read_quorum_state, write_quorum_state};
-pub use read::{ColdRead, FileSlice, Read, Scan, Space, TimeSearch, TimestampedOffset, read_slices};
+pub(crate) use quorum_state_file::write_quorum_state;
+pub use quorum_state_file::{QuorumStateFile, read_quorum_state};
+pub use read::{ColdRead, FileSlice, Read, TimestampedOffset};
+pub(crate) use read::{Space, TimeSearch, read_slices};
 pub(crate) use segment::CopiedFiles;
 pub use segment::LogBatch;
 pub(crate) use snapshot_file::{MAX_SNAPSHOT_BYTES, SnapshotContent, SnapshotFiles};
 pub(crate) use swap::{Swap, remove_retired};
 pub(crate) use voter_disks_file::{read_voter_disks, write_voter_disks};
 pub(crate) use voter_records::{voters_batch, voters_in};
-pub use whole_file::{read_whole, remove_durably, write_whole};
+pub use whole_file::read_whole;
+pub(crate) use whole_file::{remove_durably, write_whole};
 pub(crate) use whole_file::{write_private, write_unsynced};

@@ -21,7 +21,7 @@ const ENTRY: usize = 46;
 
 /// One producer. Kafka's format keeps only its last batch.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct ProducerSnapshotEntry {
+pub(crate) struct ProducerSnapshotEntry {
     pub producer_id: ProducerId,
     pub producer_epoch: ProducerEpoch,
     /// The last sequence number of its last batch; `None` before its first batch in this epoch.
@@ -39,7 +39,7 @@ pub struct ProducerSnapshotEntry {
 }
 
 /// Writes the snapshot of the log in `dir` as of `end` durably.
-pub async fn write_producer_snapshot(
+pub(crate) async fn write_producer_snapshot(
     disk: &dyn Disk,
     dir: &Path,
     end: Offset,
@@ -50,7 +50,7 @@ pub async fn write_producer_snapshot(
 
 /// Reads the snapshot of the log in `dir` as of `end`; `None` if it is missing. Instead of a corrupt one, the caller can use an
 /// older snapshot and more of the log.
-pub async fn read_producer_snapshot(
+pub(crate) async fn read_producer_snapshot(
     disk: &dyn Disk,
     dir: &Path,
     end: Offset,
@@ -61,7 +61,7 @@ pub async fn read_producer_snapshot(
 }
 
 /// Returns the end offsets of all snapshots, in order.
-pub async fn list_producer_snapshots(disk: &dyn Disk, dir: &Path) -> Result<Vec<Offset>, StorageError> {
+pub(crate) async fn list_producer_snapshots(disk: &dyn Disk, dir: &Path) -> Result<Vec<Offset>, StorageError> {
     let entries = disk.list(dir).await.doing("list", dir)?;
     let mut ends: Vec<Offset> = entries
         .iter()
@@ -75,7 +75,11 @@ pub async fn list_producer_snapshots(disk: &dyn Disk, dir: &Path) -> Result<Vec<
 
 /// Removes the snapshots beyond `end` durably. Their batches were truncated or lost, and other batches will get the same offsets.
 /// A snapshot that reappears after a power loss would then be wrong.
-pub async fn remove_producer_snapshots_beyond(disk: &dyn Disk, dir: &Path, end: Offset) -> Result<(), StorageError> {
+pub(crate) async fn remove_producer_snapshots_beyond(
+    disk: &dyn Disk,
+    dir: &Path,
+    end: Offset,
+) -> Result<(), StorageError> {
     let mut ends = list_producer_snapshots(disk, dir).await?;
     ends.retain(|snapshot| *snapshot > end);
     remove(disk, dir, &ends).await?;
@@ -90,12 +94,6 @@ pub(crate) async fn remove_producer_snapshots_below(
 ) -> Result<(), StorageError> {
     let ends = list_producer_snapshots(disk, dir).await?;
     remove(disk, dir, &ends[..ends.partition_point(|snapshot| *snapshot < end)]).await
-}
-
-/// Removes all but the newest `kept` snapshots. One that reappears after a power loss is still correct.
-pub async fn remove_old_producer_snapshots(disk: &dyn Disk, dir: &Path, kept: usize) -> Result<(), StorageError> {
-    let ends = list_producer_snapshots(disk, dir).await?;
-    remove(disk, dir, &ends[..ends.len().saturating_sub(kept)]).await
 }
 
 /// Keeps the newest snapshot, and the first one in each of the segments with these base offsets.

@@ -40,7 +40,11 @@ struct Voter {
 }
 
 /// Writes the file durably. A vote may be sent only after this returns.
-pub async fn write_quorum_state(disk: &dyn Disk, path: &Path, state: &QuorumStateFile) -> Result<(), StorageError> {
+pub(crate) async fn write_quorum_state(
+    disk: &dyn Disk,
+    path: &Path,
+    state: &QuorumStateFile,
+) -> Result<(), StorageError> {
     let json = Json {
         cluster_id: String::new(),
         leader_id: state.leader.map_or(-1, |id| id.0),

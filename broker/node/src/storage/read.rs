@@ -46,7 +46,7 @@ impl Read {
 
     /// Like [`Read::found`], within what is left of a response that reads several logs. The sizes of cold reads are only
     /// known here.
-    pub async fn found_within(self, space: &mut Space) -> Result<Vec<FileSlice>, StorageError> {
+    pub(crate) async fn found_within(self, space: &mut Space) -> Result<Vec<FileSlice>, StorageError> {
         let mut slices = match self {
             Read::Ready(slices) => slices,
             Read::Search(_) if space.is_full() => Vec::new(),
@@ -68,7 +68,7 @@ impl Read {
 
 /// The space for records that a response has left.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Space {
+pub(crate) struct Space {
     left: usize,
     /// The first batch of a response may be larger than the space, so that its reader makes progress.
     is_unused: bool,
@@ -215,7 +215,7 @@ pub(super) fn slices<'a>(
 }
 
 /// Reads slices into memory. Fails with `UnexpectedEof` if the log was truncated meanwhile.
-pub async fn read_slices(slices: &[FileSlice]) -> std::io::Result<Vec<Bytes>> {
+pub(crate) async fn read_slices(slices: &[FileSlice]) -> std::io::Result<Vec<Bytes>> {
     let mut pieces = Vec::with_capacity(slices.len());
     for slice in slices {
         let bytes = slice.file.read_at(slice.position, slice.len).await?;
@@ -228,7 +228,7 @@ pub async fn read_slices(slices: &[FileSlice]) -> std::io::Result<Vec<Bytes>> {
 }
 
 /// Reads the batch headers and transaction markers of a log as of the call to [`super::Log::scan`].
-pub struct Scan {
+pub(crate) struct Scan {
     /// The remaining segments, in reverse order.
     segments: Vec<SegmentView>,
     current: Option<(PathBuf, BatchScan)>,
@@ -271,7 +271,7 @@ pub struct TimestampedOffset {
 }
 
 /// A search by timestamp. See [`super::Log::offset_for_timestamp`] and [`super::Log::offset_of_max_timestamp`].
-pub struct TimeSearch {
+pub(crate) struct TimeSearch {
     pub(super) segments: Vec<SegmentView>,
     /// Find the first record at or after this time; with `None`, the first one with the largest timestamp.
     pub(crate) target: Option<i64>,

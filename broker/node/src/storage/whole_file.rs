@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 pub(super) const TEMPORARY: &str = ".tmp";
 
 /// Replaces the contents of `path` durably. After an error, the file has either the old or the new contents.
-pub async fn write_whole(disk: &dyn Disk, path: &Path, bytes: Bytes) -> Result<(), StorageError> {
+pub(crate) async fn write_whole(disk: &dyn Disk, path: &Path, bytes: Bytes) -> Result<(), StorageError> {
     let beside = with_suffix(path, TEMPORARY);
     let file = disk.open(&beside, OpenMode::Create).await.doing("create", &beside)?;
     if !file.is_empty() {
@@ -68,7 +68,7 @@ pub(super) async fn read_text(disk: &dyn Disk, path: &Path) -> Result<Option<Str
 }
 
 /// Removes a file durably, if it exists.
-pub async fn remove_durably(disk: &dyn Disk, path: &Path) -> Result<(), StorageError> {
+pub(crate) async fn remove_durably(disk: &dyn Disk, path: &Path) -> Result<(), StorageError> {
     remove_if_there(disk, path).await?;
     let dir = parent(path);
     disk.sync_dir(dir).await.doing("sync", dir)

@@ -64,12 +64,6 @@ pub fn decode_response(api_key: ApiKey, api_version: i16, frame: Bytes) -> Resul
     Ok((header.correlation_id, body))
 }
 
-/// The correlation id of a response frame, which identifies the request. `None` if the frame is too short.
-#[must_use]
-pub fn response_correlation_id(frame: &[u8]) -> Option<i32> {
-    frame.first_chunk().map(|id| i32::from_be_bytes(*id))
-}
-
 /// Encodes one request as a whole frame, length prefix included.
 ///
 /// # Errors

@@ -6,8 +6,7 @@
 use super::{BrokerId as WireBrokerId, ProducerId as WireProducerId, StrBytes, TopicName as WireTopicName};
 pub use crate::schema::shortened;
 use broker_types::{
-    BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, ProducerEpoch, ProducerId,
-    TopicName, Uuid,
+    BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicName, Uuid,
 };
 
 #[must_use]

@@ -28,7 +28,6 @@ pub mod transactions;
 
 pub use codec::{
     RequestHeader, decode_request, decode_response, encode_request, encode_response, encode_unsupported_version,
-    response_correlation_id,
 };
 pub use proto_kafka::messages::{BrokerId, GroupId, ProducerId, TopicName, TransactionalId};
 pub use proto_kafka::protocol::StrBytes;

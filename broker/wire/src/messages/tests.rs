@@ -256,7 +256,7 @@ fn every_response_survives_a_round_trip() {
             let body = Response::decode(*api_key, &mut Reader::response(bytes), version).unwrap();
             let frame = encode_response(version, 41, &body).unwrap();
             assert_eq!(frame[..PREFIX], i32::to_be_bytes((frame.len() - PREFIX) as i32));
-            assert_eq!(codec::response_correlation_id(&frame[PREFIX..]), Some(41));
+            assert_eq!(frame[PREFIX..][..4], 41_i32.to_be_bytes());
             assert_eq!(decode_response(*api_key, version, frame.slice(PREFIX..)), Ok((41, body)));
         }
     }

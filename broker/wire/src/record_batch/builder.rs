@@ -118,7 +118,7 @@ impl RecordBatchBuilder {
     /// # Errors
     /// `BadOffsetDelta` if the offset does not ascend, `TooLarge` if the record does not fit. The builder is then
     /// unchanged.
-    pub fn push_at(
+    pub(crate) fn push_at(
         &mut self,
         offset_delta: i32,
         timestamp: i64,

@@ -45,7 +45,7 @@ impl Compression {
     }
 
     #[must_use]
-    pub fn from_id(id: u8) -> Option<Self> {
+    pub(crate) fn from_id(id: u8) -> Option<Self> {
         Compression::ALL.get(usize::from(id)).copied()
     }
 

@@ -97,7 +97,7 @@ impl BatchHeader {
     ///
     /// # Errors
     /// A length smaller than a header.
-    pub fn peek_size(bytes: &[u8]) -> Result<Option<usize>, BatchError> {
+    pub(crate) fn peek_size(bytes: &[u8]) -> Result<Option<usize>, BatchError> {
         let Some(length) = bytes.get(8..LOG_OVERHEAD) else {
             return Ok(None);
         };

@@ -103,7 +103,7 @@ impl RecordBatch {
     ///
     /// # Errors
     /// `Decompression`, `TooLarge`, or an error in a record.
-    pub fn validate_deep(&self, max_bytes: usize) -> Result<(), BatchError> {
+    pub(crate) fn validate_deep(&self, max_bytes: usize) -> Result<(), BatchError> {
         match self.compression() {
             Compression::None => Ok(()),
             codec => records::walk(&self.header, &codec.decompress(self.body(), max_bytes)?).map(|_| ()),

@@ -14,11 +14,11 @@ pub const ABORT: i16 = 0;
 /// The type of a commit marker in the key.
 pub const COMMIT: i16 = 1;
 /// The type of a leader change in the key.
-pub const LEADER_CHANGE: i16 = 2;
+pub(crate) const LEADER_CHANGE: i16 = 2;
 /// The type of a snapshot header in the key.
-pub const SNAPSHOT_HEADER: i16 = 3;
+pub(crate) const SNAPSHOT_HEADER: i16 = 3;
 /// The type of a snapshot footer in the key.
-pub const SNAPSHOT_FOOTER: i16 = 4;
+pub(crate) const SNAPSHOT_FOOTER: i16 = 4;
 const KRAFT_VERSION: i16 = 5;
 const VOTERS: i16 = 6;
 
@@ -117,7 +117,7 @@ impl RecordedVoter {
 impl ControlRecord {
     /// The type in the key.
     #[must_use]
-    pub fn record_type(&self) -> i16 {
+    pub(crate) fn record_type(&self) -> i16 {
         match self {
             ControlRecord::EndTransaction(marker) => {
                 if marker.commit {

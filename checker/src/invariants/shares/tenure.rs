@@ -118,7 +118,6 @@ impl Tenure {
                     self.apply(source.at, fact, offsets, record);
                 }
             }
-            _ => {}
         }
         self.highest_start = self.highest_start.max(self.start());
     }

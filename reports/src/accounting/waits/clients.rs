@@ -33,7 +33,7 @@ impl Stop {
 }
 
 impl Cluster<'_> {
-    pub fn wait_of_writers(&self, id: TopicIdPartition, span: Span) -> Reason {
+    pub(crate) fn wait_of_writers(&self, id: TopicIdPartition, span: Span) -> Reason {
         let sends = self.timeline.history.ops.iter().filter_map(|op| match &op.kind {
             OpKind::Send(send) if send.partition == id && overlap(of_op(op), span).is_some() => Some((op, send)),
             _ => None,
@@ -48,7 +48,7 @@ impl Cluster<'_> {
     }
 
     /// `sessions` are the sessions of the readers.
-    pub fn wait_of_readers(
+    pub(crate) fn wait_of_readers(
         &self,
         id: TopicIdPartition,
         group: Option<&str>,

@@ -125,7 +125,7 @@ impl<'a> Cluster<'a> {
         later.iter().take_while(move |seen| seen.at <= to).map(|seen| (seen.at, &seen.fact))
     }
 
-    pub fn states_during(
+    pub(crate) fn states_during(
         &self,
         id: TopicIdPartition,
         window: Span,
@@ -134,7 +134,7 @@ impl<'a> Cluster<'a> {
         states.filter_map(move |(span, state)| Some((overlap(*span, window)?, *state)))
     }
 
-    pub fn state_at(&self, id: TopicIdPartition, at: Duration) -> Option<&'a PartitionChanged> {
+    pub(crate) fn state_at(&self, id: TopicIdPartition, at: Duration) -> Option<&'a PartitionChanged> {
         self.states_during(id, (at, Duration::MAX)).next().filter(|(span, _)| span.0 == at).map(|(_, state)| state)
     }
 

@@ -70,7 +70,7 @@ impl Cluster<'_> {
     }
 
     /// The change that shortens a wait for a group or a transaction.
-    pub fn cure_of_clients(&self, wait: &Reason) -> Option<Cure> {
+    pub(crate) fn cure_of_clients(&self, wait: &Reason) -> Option<Cure> {
         let session = Duration::from_millis(self.timeline.scenery.session_ms);
         for ((kind, name), home) in &self.timeline.coordinated {
             if self.state_at(*home, wait.span.0).is_none_or(|state| state.replicas.len() > 1) {
@@ -109,7 +109,7 @@ impl Cluster<'_> {
     }
 
     /// A producer that waits for a silent leader does not notice that the partition works again.
-    pub fn cure_of_writers(&self, id: TopicIdPartition, wait: &Reason) -> Option<Cure> {
+    pub(crate) fn cure_of_writers(&self, id: TopicIdPartition, wait: &Reason) -> Option<Cure> {
         let first = self.obstacles(id, LinkKind::NoLeader, wait.span).first().map(|obstacle| obstacle.lack);
         let is_silent = matches!(first, Some(Lack::LeaderAway(absence)) if self.is_silent(absence));
         match self.cure(id, wait)? {

@@ -14,7 +14,7 @@ use std::time::Duration;
 const USUAL_REBALANCE: Duration = Duration::from_millis(10_500);
 
 impl Cluster<'_> {
-    pub fn wait_of_group(&self, group: &str, id: TopicIdPartition, span: Span) -> Reason {
+    pub(crate) fn wait_of_group(&self, group: &str, id: TopicIdPartition, span: Span) -> Reason {
         let partition = self.timeline.partition_name(id);
         let mut wait = Reason::wait(span, format!("{partition} waits for a member of group {group}"));
         wait.because = self.without_owner(group, id, span);

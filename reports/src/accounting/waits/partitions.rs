@@ -118,7 +118,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// All times of a partition without a working leader, or below its minimum.
-    pub fn times_of(&self, id: TopicIdPartition, kind: LinkKind) -> Vec<Span> {
+    pub(crate) fn times_of(&self, id: TopicIdPartition, kind: LinkKind) -> Vec<Span> {
         // A leader that fails right after its election has served nobody.
         let bridge = if kind == LinkKind::NoLeader { BLINK } else { Duration::ZERO };
         let obstacles = self.obstacles(id, kind, (Duration::ZERO, self.end)).into_iter();
@@ -127,7 +127,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Explains one of those times.
-    pub fn wait_of_partition(&self, id: TopicIdPartition, kind: LinkKind, span: Span) -> Reason {
+    pub(crate) fn wait_of_partition(&self, id: TopicIdPartition, kind: LinkKind, span: Span) -> Reason {
         let needed = if kind == LinkKind::NoLeader { "a working leader" } else { "enough replicas in sync" };
         let mut wait = Reason::wait(span, format!("{} waits for {needed}", self.timeline.partition_name(id)));
         wait.because = self.reasons(id, &[kind], span);

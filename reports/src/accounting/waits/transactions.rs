@@ -14,7 +14,7 @@ use std::time::Duration;
 
 impl Cluster<'_> {
     /// `owner` is the transactional id of the transaction at which the readers stood, if the history shows it.
-    pub fn wait_for_transaction(&self, id: TopicIdPartition, owner: Option<&str>, span: Span) -> Reason {
+    pub(crate) fn wait_for_transaction(&self, id: TopicIdPartition, owner: Option<&str>, span: Span) -> Reason {
         let name = self.timeline.partition_name(id);
         let mut wait = Reason::wait(span, format!("readers wait for the end of a transaction in {name}"));
         wait.because = self.transactions_in(id, owner, span);

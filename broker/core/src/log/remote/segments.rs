@@ -139,7 +139,7 @@ impl RemoteLog {
 
     /// The first of these offsets that the store lacks, or their end.
     #[must_use]
-    pub fn copied_until(&self, lineage: &LeaderEpochCache, offsets: Range<Offset>) -> Offset {
+    pub(crate) fn copied_until(&self, lineage: &LeaderEpochCache, offsets: Range<Offset>) -> Offset {
         self.pieces(lineage, offsets.clone()).last().map_or(offsets.start, |piece| piece.offsets.end)
     }
 }

@@ -139,7 +139,7 @@ impl PartitionRegistration {
 
     /// The first replica.
     #[must_use]
-    pub fn preferred_leader(&self) -> Option<BrokerId> {
+    pub(crate) fn preferred_leader(&self) -> Option<BrokerId> {
         self.replicas.first().copied()
     }
 

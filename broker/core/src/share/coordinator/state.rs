@@ -87,13 +87,10 @@ impl Shares {
     }
 }
 
-fn key_of(record: &ShareRecord) -> Option<ShareKey> {
+fn key_of(record: &ShareRecord) -> ShareKey {
     let (ShareRecord::Snapshot { group, topic, partition, .. } | ShareRecord::Update { group, topic, partition, .. }) =
-        record
-    else {
-        return None;
-    };
-    Some(ShareKey { group: group.clone(), partition: TopicIdPartition { topic: *topic, partition: *partition } })
+        record;
+    ShareKey { group: group.clone(), partition: TopicIdPartition { topic: *topic, partition: *partition } }
 }
 
 impl Replay for Shares {
@@ -101,7 +98,7 @@ impl Replay for Shares {
 
     fn replay(&mut self, batch: &Batch<ShareRecord>) -> Vec<Observation> {
         for (index, record) in (0..).zip(&batch.records) {
-            let Some(key) = key_of(record) else { continue };
+            let key = key_of(record);
             match record {
                 ShareRecord::Snapshot { value: Some(value), .. } => {
                     let ShareSnapshotValue { snapshot_epoch, state_epoch, leader_epoch, start, .. } = *value;
@@ -142,7 +139,7 @@ impl Coordinated for Shares {
             ShareRecord::Update { value, .. } => value.as_ref()?.leader_epoch,
             _ => None,
         };
-        batch.records.iter().filter_map(|record| Some(self.fact(key_of(record)?, writer(record)))).collect()
+        batch.records.iter().map(|record| self.fact(key_of(record), writer(record))).collect()
     }
 
     fn facts(&self) -> Vec<CoordinatorFact> {

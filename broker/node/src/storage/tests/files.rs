@@ -1,4 +1,5 @@
 use super::*;
+use crate::storage::checkpoints::*;
 use broker_env::{Env, OpenMode};
 use broker_types::{BrokerEpoch, ErrorCode, NodeId, ProducerEpoch, ProducerId, TopicPartition, Uuid};
 use std::collections::BTreeMap;
@@ -178,7 +179,7 @@ fn a_producer_snapshot_is_kafkas_to_the_byte() {
     assert_eq!(now(read_producer_snapshot(env.disk(), path(DIR), Offset(3))).unwrap(), Some(vec![entry]));
     now(write_producer_snapshot(env.disk(), path(DIR), Offset(20), &[])).unwrap();
     assert_eq!(now(list_producer_snapshots(env.disk(), path(DIR))).unwrap(), [Offset(3), Offset(20)]);
-    now(remove_old_producer_snapshots(env.disk(), path(DIR), 1)).unwrap();
+    now(remove_producer_snapshots_below(env.disk(), path(DIR), Offset(20))).unwrap();
     assert_eq!(now(read_producer_snapshot(env.disk(), path(DIR), Offset(3))).unwrap(), None);
     assert_eq!(now(list_producer_snapshots(env.disk(), path(DIR))).unwrap(), [Offset(20)]);
 
@@ -230,7 +231,7 @@ fn a_log_directory_tells_what_is_in_it() {
     assert_eq!(contents.recovery_points[&orders], Offset(4));
     assert_eq!((contents.high_watermarks[&orders], contents.log_starts[&orders]), (Offset(3), Offset(2)));
     assert_eq!(contents.recovery_points.get(&gone), Some(&Offset(9)), "its deletion was interrupted");
-    now(dir.remove_stale_offsets(&mut contents)).unwrap();
+    now(dir.remove_offsets_except(&mut contents, &[])).unwrap();
     assert_eq!(contents.recovery_points, BTreeMap::from([(orders.clone(), Offset(4))]));
     now(dir.finish_delete(&deleted)).unwrap();
     now(dir.finish_delete(&deleted)).unwrap();

@@ -239,7 +239,7 @@ const FRAME_VERSION: u32 = 1;
 impl MetadataRecord {
     /// The record's type, and the version that we write.
     #[must_use]
-    pub fn key_and_version(&self) -> (u32, i16) {
+    pub(crate) fn key_and_version(&self) -> (u32, i16) {
         match self {
             MetadataRecord::RegisterBroker(_) => (0, 4),
             MetadataRecord::UnregisterBroker(_) => (1, 0),
