@@ -99,22 +99,12 @@ fn is_kafkas(topic: &str) -> bool {
     topic == TopicName::METADATA || topic == TopicName::REMOTE_METADATA || TopicName::from(topic).is_internal()
 }
 
-fn is_in_capitals(word: &str) -> bool {
+pub(crate) fn is_in_capitals(word: &str) -> bool {
     word.contains('_') && word.chars().all(|letter| letter.is_ascii_uppercase() || letter == '_')
 }
 
-fn is_error(word: &str) -> bool {
+pub(crate) fn is_error(word: &str) -> bool {
     is_in_capitals(word) && (-1..=i16::from(u8::MAX)).filter_map(ErrorCode::from_code).any(|error| error.name() == word)
-}
-
-/// The kind that a line of `--accept` stands for. Releases up to 0.3.0 took any name in capitals for an error.
-#[must_use]
-pub fn without_names(kind: &str) -> String {
-    let Some((check, symptom)) = kind.split_once(": ").filter(|(check, _)| CheckInfo::find(check).is_some()) else {
-        return kind.to_owned();
-    };
-    let parts: Vec<&str> = symptom.split(", ").filter(|part| !is_in_capitals(part) || is_error(part)).collect();
-    if parts.is_empty() { check.to_owned() } else { format!("{check}: {}", parts.join(", ")) }
 }
 
 /// The sort of log, the errors, and the rule that would allow it.

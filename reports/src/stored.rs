@@ -4,7 +4,10 @@
 //! `#[serde(default)]` unless it is an `Option`, and a renamed one an alias. Any other change needs a new version.
 
 pub(crate) mod old_evidence;
+mod old_kinds;
 mod old_targets;
+
+pub use old_kinds::without_names;
 
 use crate::RunReport;
 use flate2::Compression;

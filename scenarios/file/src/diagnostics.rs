@@ -79,7 +79,7 @@ impl Diagnostics {
     }
 
     /// Both count from 1. The column counts characters.
-    #[must_use]
+    #[cfg(test)]
     pub(crate) fn line_and_column(&self, error: &Diagnostic) -> Option<(usize, usize)> {
         let start = error.span.as_ref()?.start.min(self.source.len());
         let before = self.source.get(..start)?;

@@ -210,7 +210,6 @@ impl<'a> Run<'a> {
             }
 
             Claim::Uncommitted { .. } | Claim::Coordinator { .. } | Claim::Client { .. } => true,
-            other => panic!("the audit has no rule for {other:?}"),
         }
     }
 

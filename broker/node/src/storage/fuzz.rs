@@ -2,6 +2,7 @@
 //!
 //! Only in tests and fuzzers' builds: the disk is one in memory.
 
+use super::checkpoints::*;
 use super::mem_disk::{MemEnv, now};
 use super::*;
 use crate::storage::segment::{INDEX, LOG, TIME_INDEX, file_name};

@@ -467,7 +467,7 @@ impl Log {
     }
 
     /// Removes the segments that end at or below the log's start, except the active one. Their files are left for
-    /// [`RemovedSegments::delete`].
+    /// [`RemovedSegments::retire`].
     pub(crate) fn remove_segments_below_start(&mut self) -> RemovedSegments {
         let count = self.segments.iter().skip(1).take_while(|next| next.base <= self.log_start).count();
         let segments = self.segments.drain(..count).collect();

@@ -60,7 +60,7 @@ impl Accepted {
 
     pub(super) fn has(&self, scenario: &str, kind: &str) -> bool {
         self.0.iter().any(|(only, own)| {
-            let is_named = own == kind || own == check_of(kind) || reports::kinds::without_names(own) == kind;
+            let is_named = own == kind || own == check_of(kind) || reports::stored::without_names(own) == kind;
             is_named && only.as_ref().is_none_or(|only| only == scenario)
         })
     }

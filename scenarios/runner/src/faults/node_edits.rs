@@ -120,7 +120,6 @@ impl Faults<'_> {
             NodeChange::Store => "another, empty object store",
             NodeChange::Address => "other ports",
             NodeChange::Password => "another user and password",
-            other => unreachable!("the runner lacks {other:?}"),
         };
         self.cluster.shared.node_settings(node, |own| {
             own.changes.retain(|other| *other != change);

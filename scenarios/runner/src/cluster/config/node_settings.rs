@@ -36,7 +36,6 @@ impl NodeSettings {
                 NodeChange::Password => security::use_second_user(properties),
                 // The simulated store has no address; a fault redirects the requests.
                 NodeChange::Store => {}
-                other => unreachable!("the runner lacks {other:?}"),
             }
         }
     }

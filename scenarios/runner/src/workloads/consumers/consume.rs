@@ -43,7 +43,6 @@ pub(crate) fn config_with(own: &Fetching, isolation: Isolation) -> ConsumerConfi
         auto_offset_reset: match own.auto_offset_reset {
             scenarios_file::AutoOffsetReset::Earliest => AutoOffsetReset::Earliest,
             scenarios_file::AutoOffsetReset::Latest => AutoOffsetReset::Latest,
-            other => unreachable!("the runner lacks {other:?}"),
         },
         fetch_sessions: own.fetch_sessions,
         fetches_ahead: own.poll_pause.is_none(),
