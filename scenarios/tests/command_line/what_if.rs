@@ -25,7 +25,12 @@ fn values_are_compared_side_by_side() {
 #[test]
 fn junit_has_one_failure_for_one_cause() {
     for words in ["explore acks-one.toml --runs 2 --no-shrink", "run acks-one.toml --seed 1"] {
-        let phrases = ["name=\"lost-write\" classname=\"acks-one\"> <failure", "loses power", "--seed", "name=\"nonmonotonic-send\""];
+        let phrases = [
+            "name=\"lost-write\" classname=\"acks-one\"> <failure",
+            "loses power",
+            "--seed",
+            "name=\"nonmonotonic-send\"",
+        ];
         assert_eq!(User::new().sees(&format!("{words} --format junit"), 10, &phrases).matches("<failure").count(), 1);
     }
 }

@@ -35,7 +35,12 @@ fn shapes(subject: &Subject) -> Episode {
     subject
         .shapes
         .iter()
-        .map(|shape| crate::sources::steps::at(SimDuration::default(), Action::ShapeInput(scenarios_file::ShapeInput { by: *shape })))
+        .map(|shape| {
+            crate::sources::steps::at(
+                SimDuration::default(),
+                Action::ShapeInput(scenarios_file::ShapeInput { by: *shape }),
+            )
+        })
         .collect()
 }
 
