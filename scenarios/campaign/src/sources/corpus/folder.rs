@@ -13,7 +13,7 @@ use broker_types::lean::LeanMap;
 use reports::reach::Signals;
 use scenarios_file::{ClientKind, MAX_FILE_BYTES};
 use serde::{Deserialize, Serialize};
-use std::io::{self, Error, ErrorKind, Read, Write};
+use std::io::{self, Error, ErrorKind, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -61,17 +61,14 @@ fn file_name(purpose: &str, id: u64) -> String {
 
 /// The text of a file, if it is a scenario for any kind of clients.
 fn load(path: &Path) -> io::Result<String> {
-    let (mut text, limit) = (String::new(), MAX_FILE_BYTES as u64 + 1);
-    std::fs::File::open(path)
-        .and_then(|file| file.take(limit).read_to_string(&mut text))
-        .map_err(|error| at(path, error))?;
+    let text = user_text::read(path, MAX_FILE_BYTES as u64)?;
     let parsed = scenarios_file::parse_for(ClientKind::Outside, &path.to_string_lossy(), &text);
     parsed.map(|_| text).map_err(|errors| Error::other(errors.to_string()))
 }
 
 /// The entry in a file, with its purpose. `None` unless the file is as a search has written it.
 fn entry_of(path: &Path, text: &str) -> io::Result<Option<(String, Arc<Entry>)>> {
-    let marked = text.trim_start_matches('\u{feff}').strip_prefix(MARKER);
+    let marked = text.strip_prefix(MARKER);
     let Some((line, scenario)) = marked.and_then(|rest| rest.split_once('\n')) else { return Ok(None) };
     let json = line
         .strip_prefix(VERSION)
