@@ -38,14 +38,16 @@ use input::writer;
 pub use input::{
     Date, Details, Feed, Guarantee, MAX_RECORDS, generated_records, is_of_kcat, read_json_records, read_records,
 };
+pub use messages::Stop;
 pub(crate) use messages::{Exchange, Grant, Output, Query};
-pub use messages::{Exit, Input, Stop};
+pub(crate) use messages::{Exit, Input};
 pub use verdict::finished::{Conversations, Finished};
 pub(crate) use verdict::user_check::{CHECK_TIME, MAX_CHECK_OUTPUT};
 
 pub(crate) use scenarios_runner::cluster::mailbox::Order;
 use scenarios_runner::phases::{Judged, Seen};
-pub use stored::recording::{ClientSetup, MAX_SIZE, RECORDING, Recording};
+pub(crate) use stored::recording::ClientSetup;
+pub use stored::recording::{MAX_SIZE, RECORDING, Recording};
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;

@@ -121,7 +121,7 @@ fn cluster_of_three() -> Scenario {
 /// Eight producers on three partitions, each with one request in flight and no pauses. Returns the number of acknowledged records
 /// and the CPU time.
 #[must_use]
-pub fn busy(seed: u64, duration: Duration, meter: Option<Meter>) -> (u64, Duration) {
+pub(crate) fn busy(seed: u64, duration: Duration, meter: Option<Meter>) -> (u64, Duration) {
     let start = cpu();
     let (produces, _) = saturated(seed, duration, meter, 0, |client| Box::pin(client.produce()));
     (produces, cpu() - start)

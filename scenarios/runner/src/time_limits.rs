@@ -13,7 +13,7 @@ pub(crate) const CLIENTS: Duration = Duration::from_secs(150);
 /// The default of `request.timeout.ms`.
 const REQUEST: Duration = Duration::from_secs(30);
 /// How long the reader of a whole topic waits for more records. Open transactions may have to time out first.
-pub const LONGEST_READ: Duration = Duration::from_secs(120);
+pub(crate) const LONGEST_READ: Duration = Duration::from_secs(120);
 /// From the end of the faults to the end of the final reads, however much progress there is.
 pub(crate) const AFTER_FAULTS: Duration = Duration::from_secs(6 * 3600);
 /// If packet loss or bandwidth delay data for longer, requests time out and sessions end, so progress has no limit.

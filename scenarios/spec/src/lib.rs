@@ -176,7 +176,7 @@ pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
 
 /// Runs a scenario and also returns the checkpoints of its trace. The last one is the end of the run.
 #[must_use]
-pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunReport, Vec<Checkpoint>) {
+pub(crate) fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunReport, Vec<Checkpoint>) {
     let Options { ref named, ref flags, bug, until, from_wire, .. } = *options;
     let named = if named.is_empty() { &scenario.name } else { named };
     // The spec prints this flag itself.

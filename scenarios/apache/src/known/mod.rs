@@ -22,7 +22,7 @@ pub fn known_bugs() -> impl Iterator<Item = (&'static str, &'static str)> {
 }
 
 /// The names of the bugs that a release is known to have. They were only recorded for one release, and a folder can have any fix.
-pub fn listed_bugs(kafka: &scenarios_file::Installation) -> impl Iterator<Item = &'static str> {
+pub(crate) fn listed_bugs(kafka: &scenarios_file::Installation) -> impl Iterator<Item = &'static str> {
     let is_listed = kafka.given == "4.3.1" && !std::path::Path::new(&kafka.given).exists();
     BUGS.iter().filter(move |bug| is_listed && !has_fix(&kafka.version, bug)).map(|bug| bug.name)
 }

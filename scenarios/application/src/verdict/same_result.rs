@@ -1,7 +1,8 @@
 //! `--expect same-result`: each key must end with the value that it has without faults.
 
 use super::requirements::SAME_RESULT;
-pub use crate::input::last_values::{Last, Reference, Results};
+pub(crate) use crate::input::last_values::Last;
+pub use crate::input::last_values::{Reference, Results};
 use crate::{Feed, Finished, Judged, Seen};
 use broker_types::lean::{LeanMap, LeanSet};
 use checker::{CheckResult, Isolation, OpKind, RequirementKind, Verdict};

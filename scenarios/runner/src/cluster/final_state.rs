@@ -22,7 +22,7 @@ fn folder_of(cluster: &Cluster, disk: &sim::DiskSnapshot, node: NodeId, id: Topi
 
 /// The state of every partition and broker, as the controller last reported it and as it is on disk. The caller fills in the rest.
 #[must_use]
-pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Convergence) -> EndState {
+pub(crate) fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Convergence) -> EndState {
     let partitions: Vec<_> = cluster.shared.view(|view| {
         let named = view
             .partitions
@@ -163,7 +163,7 @@ fn controllers(cluster: &Cluster) -> Vec<ControllerEnd> {
 
 /// Whether all running controllers have the same leader, epoch and high watermark.
 #[must_use]
-pub fn controllers_agree(cluster: &Cluster) -> bool {
+pub(crate) fn controllers_agree(cluster: &Cluster) -> bool {
     let views = controllers(cluster);
     let learns_at_once =
         !cluster.shared.behavior().unpromised_rules.contains(&checker::Rule::IdleFollowerLearnsWatermark);
@@ -172,7 +172,7 @@ pub fn controllers_agree(cluster: &Cluster) -> bool {
 }
 
 /// Up to which offset, exclusive, each running node has replayed the metadata log.
-pub fn metadata_ends(cluster: &Cluster) -> impl Iterator<Item = Offset> {
+pub(crate) fn metadata_ends(cluster: &Cluster) -> impl Iterator<Item = Offset> {
     let running = cluster.hosts.keys().filter(|node| is_up(cluster, **node));
     running.filter_map(|node| cluster.shared.metadata_end(*node))
 }

@@ -146,7 +146,7 @@ impl Members {
 
     /// Whether all consumers have left their groups for good.
     #[must_use]
-    pub fn have_finished(&self) -> bool {
+    pub(crate) fn have_finished(&self) -> bool {
         self.lock().iter().all(|consumer| consumer.has_finished)
     }
 
@@ -189,7 +189,7 @@ impl Members {
     }
 
     /// One member leaves the group.
-    pub fn leave(&self, group: &str) -> Option<String> {
+    pub(crate) fn leave(&self, group: &str) -> Option<String> {
         self.change(group, is_member, |_, _| Order::StayOutside)
     }
 

@@ -13,18 +13,19 @@ pub mod mailbox;
 pub(crate) mod network;
 pub mod software;
 pub mod state;
-pub mod surviving_core;
+pub(crate) mod surviving_core;
 mod tiers;
 
 pub(crate) use crate::observers::files::replica_files::batch_end;
 pub use crate::observers::trace_encoding::{OBSERVATION, decode, encode};
 pub(crate) use final_state::have_same_partitions;
-pub use final_state::{controllers_agree, end_state, metadata_ends};
+pub(crate) use final_state::{controllers_agree, end_state, metadata_ends};
 pub use network::message_samples::scenery;
 pub use software::own_broker::OwnBroker;
 pub use software::{Behavior, NodeSoftware, NodeStart};
 pub use state::layout::Layout;
-pub use state::view::{PartitionView, View};
+pub(crate) use state::view::PartitionView;
+pub use state::view::View;
 
 use crate::node_names::{METADATA_FOLDER, log_dir, node_name};
 use crate::observers::files::metadata_disks::MetadataDisks;
@@ -221,7 +222,7 @@ impl Shared {
 
     /// Takes the state of the cluster, after the run.
     #[must_use]
-    pub fn take_view(&self) -> View {
+    pub(crate) fn take_view(&self) -> View {
         self.with(|inner| std::mem::take(&mut inner.view))
     }
 
@@ -314,7 +315,7 @@ impl Shared {
 
     /// The number of clients that have stopped.
     #[must_use]
-    pub fn clients_done(&self) -> u32 {
+    pub(crate) fn clients_done(&self) -> u32 {
         self.with(|inner| inner.clients_done)
     }
 
@@ -325,7 +326,7 @@ impl Shared {
 
     /// Takes the judge at the end of the run.
     #[must_use]
-    pub fn take_judge(&self) -> Option<WhiteBox> {
+    pub(crate) fn take_judge(&self) -> Option<WhiteBox> {
         self.with(|inner| inner.judge.take())
     }
 
@@ -362,7 +363,7 @@ impl Shared {
 
     /// The view that a node has of the cluster; `None` before its first start.
     #[must_use]
-    pub fn metadata_view(&self, node: NodeId) -> Option<MetadataView> {
+    pub(crate) fn metadata_view(&self, node: NodeId) -> Option<MetadataView> {
         self.with(|inner| inner.metadata_views.get(&node).cloned())
     }
 
@@ -408,7 +409,7 @@ impl Shared {
 
     /// Requests a controlled shutdown. Returns false if the node is not running.
     #[must_use]
-    pub fn ask_to_stop(&self, node: NodeId) -> bool {
+    pub(crate) fn ask_to_stop(&self, node: NodeId) -> bool {
         self.with(|inner| inner.stoppers.remove(&node)).is_some_and(|stopper| stopper.send(()).is_ok())
     }
 
@@ -487,7 +488,7 @@ impl Cluster {
 
     /// The node on a host.
     #[must_use]
-    pub fn node_of(&self, host: HostId) -> Option<NodeId> {
+    pub(crate) fn node_of(&self, host: HostId) -> Option<NodeId> {
         self.hosts.iter().find(|(_, other)| **other == host).map(|(node, _)| *node)
     }
 }

@@ -16,7 +16,7 @@ impl Inner {
 
 impl Recorder {
     /// Records the new assignment of a member.
-    pub fn assigned(&self, session: SessionId, at: SimTime, rebalance: &Rebalance) {
+    pub(crate) fn assigned(&self, session: SessionId, at: SimTime, rebalance: &Rebalance) {
         let partitions = self.with(|inner| {
             let owned = rebalance.owned.iter().filter_map(|owned| inner.partition(&owned.partition, owned.topic_id));
             owned.collect()
@@ -37,7 +37,14 @@ impl Recorder {
     }
 
     /// Records that a member gave up partitions at `at`, which it may have noticed only now.
-    pub fn revoked(&self, session: SessionId, at: SimTime, now: SimTime, group: &GroupId, owned: &[OwnedPartition]) {
+    pub(crate) fn revoked(
+        &self,
+        session: SessionId,
+        at: SimTime,
+        now: SimTime,
+        group: &GroupId,
+        owned: &[OwnedPartition],
+    ) {
         let partitions: Vec<_> = self.with(|inner| {
             let partitions = owned.iter().filter_map(|owned| inner.partition(&owned.partition, owned.topic_id));
             partitions.collect()
@@ -126,7 +133,13 @@ impl Recorder {
     }
 
     /// Records the committed offsets that a consumer got.
-    pub fn found_offsets(&self, session: SessionId, invoked: SimTime, returned: SimTime, found: &CommittedOffsets) {
+    pub(crate) fn found_offsets(
+        &self,
+        session: SessionId,
+        invoked: SimTime,
+        returned: SimTime,
+        found: &CommittedOffsets,
+    ) {
         let offsets = self.with(|inner| {
             let offsets = found.offsets.iter().filter_map(|(owned, committed)| {
                 let offset = committed.as_ref().map(|committed| committed.offset);

@@ -7,7 +7,8 @@ mod recreated;
 mod value;
 pub mod wire;
 
-pub use value::{digest, value_bytes, value_id};
+pub(crate) use value::value_id;
+pub use value::{digest, value_bytes};
 pub(crate) use value::{record_id, tombstone_header};
 
 use broker_client::{ClientError, ReceivedMetadata, TopicConfig};
@@ -121,7 +122,7 @@ impl Recorder {
 
     /// The same for a record with this meaning.
     #[must_use]
-    pub fn send_with(&self, session: SessionId, at: SimTime, sending: Sending, meaning: Meaning) -> OpId {
+    pub(crate) fn send_with(&self, session: SessionId, at: SimTime, sending: Sending, meaning: Meaning) -> OpId {
         let Sending { partition, value, digest, acks, idempotent } = sending;
         let (mut source, mut account) = (None, None);
         match meaning {
@@ -238,7 +239,7 @@ impl Recorder {
     }
 
     /// Records the result of a lookup of a log's end.
-    pub fn tail(&self, session: SessionId, invoked: SimTime, returned: SimTime, tail: checker::TailRead) {
+    pub(crate) fn tail(&self, session: SessionId, invoked: SimTime, returned: SimTime, tail: checker::TailRead) {
         let _ = self.push(session, invoked, Some(returned), Outcome::Ok, OpKind::TailRead(tail));
     }
 
@@ -250,7 +251,7 @@ impl Recorder {
     }
 
     /// Records the result of [`Recorder::topic`].
-    pub fn topic_answered(&self, op: OpId, at: SimTime, answer: Result<(), &ClientError>) {
+    pub(crate) fn topic_answered(&self, op: OpId, at: SimTime, answer: Result<(), &ClientError>) {
         self.with(|inner| {
             let op = &mut inner.history.ops[usize::try_from(op.0).expect("ours")];
             op.returned = Some(at);
@@ -298,7 +299,7 @@ impl Recorder {
     }
 
     /// Records the result of [`Recorder::config`].
-    pub fn config_answered(&self, op: OpId, at: SimTime, answer: Result<Option<TopicConfig>, ClientError>) {
+    pub(crate) fn config_answered(&self, op: OpId, at: SimTime, answer: Result<Option<TopicConfig>, ClientError>) {
         self.with(|inner| {
             let op = &mut inner.history.ops[usize::try_from(op.0).expect("ours")];
             op.returned = Some(at);
@@ -362,7 +363,7 @@ pub fn moment(at: sim::SimTime) -> SimTime {
 
 /// Converts a record that was read.
 #[must_use]
-pub fn read_of(record: &broker_client::ConsumedRecord) -> Read {
+pub(crate) fn read_of(record: &broker_client::ConsumedRecord) -> Read {
     Read {
         offset: record.offset,
         value: record_id(record.value.as_deref(), &record.headers),

@@ -24,7 +24,7 @@ pub fn value_bytes(id: ValueId, size: usize) -> Bytes {
 
 /// The id in a value; `None` if no workload created it.
 #[must_use]
-pub fn value_id(value: Option<&[u8]>) -> Option<ValueId> {
+pub(crate) fn value_id(value: Option<&[u8]>) -> Option<ValueId> {
     let value = value?;
     let (magic, rest) = value.split_first_chunk::<4>()?;
     let (id, _) = rest.split_first_chunk::<8>()?;

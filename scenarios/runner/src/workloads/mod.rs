@@ -13,11 +13,11 @@ mod request_client;
 mod restricted_user;
 mod transactions;
 
-pub use crate::time_limits::LONGEST_READ;
+pub(crate) use crate::time_limits::LONGEST_READ;
 pub use consumers::consume::read_to_end;
 pub(crate) use consumers::consume::unread;
 pub use custom::{CustomClient, SendAs, Session};
-pub use producers::producer_ids::ProducerIds;
+pub(crate) use producers::producer_ids::ProducerIds;
 pub use recording::request_watcher::{RequestWatcher, WatchedRequest};
 
 use crate::cluster::Shared;
@@ -73,7 +73,7 @@ impl Scene {
 
     /// Creates a client with this configuration. The metadata that it receives goes into the history, in a session of its own.
     #[must_use]
-    pub fn client_of(&self, env: SharedEnv, config: ClientConfig) -> Client {
+    pub(crate) fn client_of(&self, env: SharedEnv, config: ClientConfig) -> Client {
         let client_id = config.client_id.clone();
         let client = Client::new(env.clone(), config);
         let (scene, session) = (self.clone(), self.recorder.session());

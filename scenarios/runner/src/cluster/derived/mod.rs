@@ -59,7 +59,7 @@ enum Note {
 
 /// The notes that have not been read, and their reader.
 #[derive(Clone, Default)]
-pub struct Inbox(Arc<Mutex<(Vec<Note>, Option<Waker>)>>);
+pub(crate) struct Inbox(Arc<Mutex<(Vec<Note>, Option<Waker>)>>);
 
 impl Inbox {
     fn lock(&self) -> MutexGuard<'_, (Vec<Note>, Option<Waker>)> {

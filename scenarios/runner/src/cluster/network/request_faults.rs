@@ -115,7 +115,7 @@ impl RequestFaults {
     }
 
     /// Faults that still wait for their message never hit one.
-    pub fn end_all(&self) {
+    pub(crate) fn end_all(&self) {
         for fault in self.lock().iter_mut() {
             fault.countdown = 0;
         }

@@ -116,7 +116,7 @@ pub struct View {
     /// Events for the timeline, in order of time.
     pub events: Vec<Event>,
     /// The number of events that were not kept.
-    pub events_dropped: u64,
+    pub(crate) events_dropped: u64,
     /// All observations, in order of time.
     pub observed: Observations,
     /// `observed` stays empty.

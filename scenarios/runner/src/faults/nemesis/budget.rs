@@ -24,9 +24,9 @@ const WRITE_BACK_NANOS: u64 = 30_000_000_000;
 pub(super) struct Away {
     pub nodes: BTreeSet<NodeId>,
     /// The number of brokers given by a role. Each may be any broker.
-    pub some_brokers: u32,
+    pub(crate) some_brokers: u32,
     /// The number of controllers given by a role.
-    pub some_controllers: u32,
+    pub(crate) some_controllers: u32,
 }
 
 /// What one fault takes from the budget. Times are nanoseconds since the start of the run; `to` is exclusive.
@@ -52,7 +52,7 @@ pub(super) struct FaultBudget {
     broker_limit: usize,
     controller_limit: usize,
     /// Whether a broker's disk may be wiped, because every topic has another replica.
-    pub wipes: bool,
+    pub(crate) wipes: bool,
     unlimited: bool,
     holds: Vec<Hold>,
     groups: LeanMap<String, Seats>,
@@ -98,7 +98,7 @@ impl FaultBudget {
         }
     }
 
-    pub fn is_unlimited(&self) -> bool {
+    pub(crate) fn is_unlimited(&self) -> bool {
         self.unlimited
     }
 
@@ -143,7 +143,7 @@ impl FaultBudget {
     }
 
     /// Counts a consumer that joins or leaves. Returns false if there is none that can.
-    pub fn take_member(&mut self, action: &Action) -> bool {
+    pub(crate) fn take_member(&mut self, action: &Action) -> bool {
         let (Action::JoinGroup(change) | Action::LeaveGroup(change)) = action else { return true };
         let Some(Seats { taken, free }) = self.groups.get_mut(&change.group) else { return false };
         let (from, to) = if matches!(action, Action::JoinGroup(_)) { (free, taken) } else { (taken, free) };

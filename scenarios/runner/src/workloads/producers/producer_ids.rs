@@ -6,7 +6,7 @@ use broker_types::{Mark, ProducerEpoch, ProducerId};
 use checker::{SessionId, SimTime};
 
 /// Records each producer id of one producer. The producer requests it before its first batch.
-pub struct ProducerIds {
+pub(crate) struct ProducerIds {
     session: SessionId,
     known: Option<(ProducerId, ProducerEpoch)>,
     /// The last time at which `known` was still the newest.
@@ -16,12 +16,12 @@ pub struct ProducerIds {
 impl ProducerIds {
     /// For a producer that was just created.
     #[must_use]
-    pub fn new(scene: &Scene, session: SessionId) -> Self {
+    pub(crate) fn new(scene: &Scene, session: SessionId) -> Self {
         ProducerIds { session, known: None, since: scene.now() }
     }
 
     /// Checks for a new id. Call this after the result of each record.
-    pub fn update(&mut self, scene: &Scene, producer: &Producer) {
+    pub(crate) fn update(&mut self, scene: &Scene, producer: &Producer) {
         let now = scene.now();
         let since = std::mem::replace(&mut self.since, now);
         let Some((id, epoch)) = producer.state().session else { return };
