@@ -26,7 +26,6 @@ mod warm;
 
 pub use jars::Unavailable;
 pub use known::known_bugs;
-pub(crate) use known::listed_bugs;
 pub use mutants::Mutant;
 pub use software::ApacheNodes;
 pub use supported::{MAX_NODES, NODE_BYTES};

@@ -25,7 +25,6 @@ use scenarios_host::machine::Machine;
 use scenarios_runner::logs;
 use scenarios_runner::phases::{Options, Workloads, run_with};
 use serde::{Deserialize, Serialize};
-use sim::trace::Checkpoint;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -171,18 +170,7 @@ fn without_output(options: &Options) -> Options {
 /// Runs a scenario with its workloads.
 #[must_use]
 pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
-    run_traced(scenario, seed, options).0
-}
-
-/// Runs a scenario and also returns the checkpoints of its trace. The last one is the end of the run.
-#[must_use]
-pub(crate) fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunReport, Vec<Checkpoint>) {
-    let Options { ref named, ref flags, bug, until, from_wire, .. } = *options;
+    let Options { ref named, bug, until, from_wire, .. } = *options;
     let named = if named.is_empty() { &scenario.name } else { named };
-    // The spec prints this flag itself.
-    let settings = flags.iter().filter(|flag| !from_wire || *flag != "--from-wire").cloned().collect();
-
-    let spec = RunSpec { settings, bug, until, from_wire, ..RunSpec::new(named, scenario.clone(), seed) };
-    let Finished { report, checkpoints, .. } = spec.run(options);
-    (report, checkpoints)
+    RunSpec { bug, until, from_wire, ..RunSpec::new(named, scenario.clone(), seed) }.run(options).report
 }

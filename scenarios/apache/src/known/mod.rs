@@ -21,12 +21,6 @@ pub fn known_bugs() -> impl Iterator<Item = (&'static str, &'static str)> {
     BUGS.iter().map(|bug| (bug.name, bug.title))
 }
 
-/// The names of the bugs that a release is known to have. They were only recorded for one release, and a folder can have any fix.
-pub(crate) fn listed_bugs(kafka: &scenarios_file::Installation) -> impl Iterator<Item = &'static str> {
-    let is_listed = kafka.given == "4.3.1" && !std::path::Path::new(&kafka.given).exists();
-    BUGS.iter().filter(move |bug| is_listed && !has_fix(&kafka.version, bug)).map(|bug| bug.name)
-}
-
 fn numbers(version: &str) -> Vec<u32> {
     version.split(['.', '-']).map_while(|part| part.parse().ok()).collect()
 }

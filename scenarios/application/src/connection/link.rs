@@ -26,7 +26,7 @@ use std::task::{Context, Poll};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The kind of the trace's event for a response. Payload: its connection and its hash.
-const RESPONSE: u16 = scenarios_runner::cluster::OBSERVATION + 1;
+const RESPONSE: u16 = scenarios_runner::observers::trace_encoding::OBSERVATION + 1;
 
 /// A write that waits this long is not a mere heartbeat.
 const STUCK: std::time::Duration = std::time::Duration::from_millis(500);

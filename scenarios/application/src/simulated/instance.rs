@@ -21,7 +21,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
 /// The kind of the trace's event for a guest. Payload: the hash of its calls, bytes and output so far.
-const DIGEST: u16 = scenarios_runner::cluster::OBSERVATION + 2;
+const DIGEST: u16 = scenarios_runner::observers::trace_encoding::OBSERVATION + 2;
 
 pub(super) const SIGKILL: u8 = 9;
 

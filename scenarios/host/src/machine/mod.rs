@@ -19,7 +19,6 @@ pub use cpu::Cpu;
 pub use dependencies::{Dependencies, Dependency};
 pub use os_text::Text;
 pub use path_mapping::Places;
-pub(crate) use record::Variable;
 pub use record::WITHHELD;
 pub use record::{Files, MACHINE, Place, Record};
 pub use recorder::{Inspectors, Machine};

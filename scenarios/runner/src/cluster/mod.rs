@@ -16,8 +16,6 @@ pub mod state;
 pub(crate) mod surviving_core;
 mod tiers;
 
-pub(crate) use crate::observers::files::replica_files::batch_end;
-pub use crate::observers::trace_encoding::{OBSERVATION, decode, encode};
 pub(crate) use final_state::have_same_partitions;
 pub(crate) use final_state::{controllers_agree, end_state, metadata_ends};
 pub use network::message_samples::scenery;
@@ -29,6 +27,7 @@ pub use state::view::View;
 
 use crate::node_names::{METADATA_FOLDER, log_dir, node_name};
 use crate::observers::files::metadata_disks::MetadataDisks;
+use crate::observers::trace_encoding::{OBSERVATION, encode};
 use broker_node::{Config, MetadataView};
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{Decided, HighWatermark, ReplicaState, SnapshotLoaded, SnapshotWritten};
@@ -435,7 +434,7 @@ pub struct Cluster {
     pub shared: Arc<Shared>,
     pub requests: RequestFaults,
     /// `None` if the nodes report their facts themselves.
-    pub inbox: Option<derived::Inbox>,
+    pub(crate) inbox: Option<derived::Inbox>,
 }
 
 impl Cluster {

@@ -7,7 +7,6 @@ mod recreated;
 mod value;
 pub mod wire;
 
-pub(crate) use value::value_id;
 pub use value::{digest, value_bytes};
 pub(crate) use value::{record_id, tombstone_header};
 

@@ -7,4 +7,4 @@ pub(crate) mod frames;
 pub mod node_failures;
 pub(crate) mod packet_capture;
 pub mod probes;
-pub(crate) mod trace_encoding;
+pub mod trace_encoding;

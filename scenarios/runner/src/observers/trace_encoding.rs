@@ -6,7 +6,7 @@ use broker_types::Observation;
 pub const OBSERVATION: u16 = sim::trace::kind::FIRST_FREE;
 
 /// Encodes an observation as the payload of a trace event, and passes it to `use_it`.
-pub fn encode<T>(fact: &Observation, use_it: impl FnOnce(&[u8]) -> T) -> T {
+pub(crate) fn encode<T>(fact: &Observation, use_it: impl FnOnce(&[u8]) -> T) -> T {
     // Almost all fit on the stack. A run has many thousands of them.
     if let Ok(payload) = postcard::to_slice(fact, &mut [0; 256]) {
         return use_it(payload);
@@ -14,21 +14,17 @@ pub fn encode<T>(fact: &Observation, use_it: impl FnOnce(&[u8]) -> T) -> T {
     use_it(&postcard::to_allocvec(fact).expect("every observation has an encoding"))
 }
 
-/// Decodes the payload of a trace event.
-///
-/// # Errors
-/// The bytes are not an observation, or more bytes follow it.
-pub fn decode(payload: &[u8]) -> Result<Observation, postcard::Error> {
-    match postcard::take_from_bytes(payload)? {
-        (fact, []) => Ok(fact),
-        _ => Err(postcard::Error::DeserializeBadEncoding),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    fn decode(payload: &[u8]) -> Result<Observation, postcard::Error> {
+        match postcard::take_from_bytes(payload)? {
+            (fact, []) => Ok(fact),
+            _ => Err(postcard::Error::DeserializeBadEncoding),
+        }
+    }
 
     /// An observation made of `bytes`: a variant's number, then its fields.
     fn made_of(bytes: &[u8]) -> Option<Observation> {

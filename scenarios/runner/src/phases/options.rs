@@ -19,8 +19,6 @@ pub struct Options {
     pub history: Option<PathBuf>,
     /// The scenario's name or file on the command line, for the command that reproduces the run.
     pub named: String,
-    /// Further arguments of that command, such as `--set`. The scenario already has their effect.
-    pub flags: Vec<String>,
     /// A filter for node logs, and their folder.
     pub log: Option<(String, PathBuf)>,
     /// A folder in which the logs of guests grow, so that a run that never finishes leaves them.

@@ -9,7 +9,8 @@ pub use clients::Kind;
 
 use crate::cluster::Shared;
 use crate::history::Recorder;
-use crate::workloads::{self, LONGEST_READ, Scene};
+use crate::time_limits::LONGEST_READ;
+use crate::workloads::{self, Scene};
 use broker_client::{Client, NewTopic};
 use broker_env::{SharedEnv, TokioEnv, watch};
 use broker_security::{ClientSettings, Connector};

@@ -13,7 +13,6 @@ mod request_client;
 mod restricted_user;
 mod transactions;
 
-pub(crate) use crate::time_limits::LONGEST_READ;
 pub use consumers::consume::read_to_end;
 pub(crate) use consumers::consume::unread;
 pub use custom::{CustomClient, SendAs, Session};

@@ -2,8 +2,9 @@
 
 use super::{Deriver, Note};
 use crate::cluster::grants::Grants;
-use crate::cluster::{Cluster, NodeSoftware, OwnBroker, Shared, batch_end};
+use crate::cluster::{Cluster, NodeSoftware, OwnBroker, Shared};
 use crate::history::moment;
+use crate::observers::files::replica_files::batch_end;
 use crate::observers::frames::Streams;
 use broker_types::{
     BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicIdPartition, TopicName, Uuid,

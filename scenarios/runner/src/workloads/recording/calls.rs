@@ -316,7 +316,7 @@ fn headers(mut bytes: &[u8]) -> Vec<BatchEnd> {
     while let Ok(header) = BatchHeader::parse(bytes)
         && let Some(rest) = bytes.get(header.size()..)
     {
-        batches.push(crate::cluster::batch_end(header.summary()));
+        batches.push(crate::observers::files::replica_files::batch_end(header.summary()));
         bytes = rest;
     }
     batches

@@ -5,8 +5,9 @@
 
 use super::transactional::{self, Output, Producers, Recorded, balance_in};
 use crate::history::Meaning;
+use crate::time_limits::LONGEST_READ;
+use crate::workloads::Scene;
 use crate::workloads::consumers::consume::{Reading, read_all};
-use crate::workloads::{LONGEST_READ, Scene};
 use broker_client::{Client, ConsumedRecord};
 use broker_env::{SharedEnv, Task};
 use broker_types::lean::LeanMap;
