@@ -5,7 +5,7 @@
 use super::filter;
 use super::stored::{SPEC, StoredClients, StoredSpec};
 use super::{ClientSpec, RunSpec};
-use reports::{Fingerprint, RunReport};
+use reports::{Fingerprint, RunReport, Seed};
 use scenarios_application::simulated::COMMAND_OPTIONS;
 use scenarios_application::{Finished, RECORDING};
 use scenarios_host::machine::{MACHINE, Place, variables};
@@ -46,7 +46,7 @@ impl RunSpec {
         } = self;
         let software = &scenario.cluster.software;
         StoredSpec {
-            seed: format!("{seed:016x}"),
+            seed: Seed(*seed),
             bug: bug.map(|bug| bug.id().to_owned()),
             clients: match clients {
                 ClientSpec::Workloads => StoredClients::Workloads,

@@ -1,5 +1,6 @@
 //! The spec in the folder of a run, and its recovery from the folders of releases that stored none.
 
+use reports::Seed;
 use scenarios_application::RECORDING;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -15,8 +16,7 @@ pub const SPEC: &str = "spec.json";
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StoredSpec {
-    /// 16 hex digits, because many readers of JSON round large numbers.
-    pub seed: String,
+    pub seed: Seed,
     pub bug: Option<String>,
     pub clients: StoredClients,
     pub derives_facts: bool,
@@ -38,7 +38,10 @@ pub enum StoredClients {
 
 impl StoredSpec {
     /// Recovers the spec of a folder before version 5 from its results, and from the command in them.
-    pub fn of_older_folder(folder: &Path, results: &Value) -> Self {
+    ///
+    /// # Errors
+    /// What is wrong with the seed in the results.
+    pub fn of_older_folder(folder: &Path, results: &Value) -> Result<Self, &'static str> {
         let command = results["reproduce"].as_str().unwrap_or_default().trim_start_matches("cargo ");
         let has_flag = |flag| command.split(' ').take_while(|word| *word != "--").any(|word| word == flag);
         let clients = match results.get("guests") {
@@ -46,14 +49,14 @@ impl StoredSpec {
             None if command.starts_with("trial replay ") || folder.join(RECORDING).exists() => StoredClients::Recorded,
             None => StoredClients::Workloads,
         };
-        StoredSpec {
-            seed: results["seed"].as_str().unwrap_or_default().to_owned(),
+        Ok(StoredSpec {
+            seed: results["seed"].as_str().unwrap_or_default().parse()?,
             bug: results["bug"].as_str().map(str::to_owned),
             clients,
             derives_facts: has_flag("--derive-facts"),
             from_wire: clients == StoredClients::Workloads && has_flag("--from-wire"),
             given: None,
-        }
+        })
     }
 }
 
@@ -62,21 +65,22 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn recovered(results: &Value) -> StoredSpec {
-        StoredSpec::of_older_folder("no-such-folder".as_ref(), results)
+    fn recovered(mut results: Value) -> StoredSpec {
+        results["seed"] = "000000000000002a".into();
+        StoredSpec::of_older_folder("no-such-folder".as_ref(), &results).unwrap()
     }
 
     #[test]
     fn the_command_of_an_older_folder_supplies_its_flags() {
-        let spec = recovered(&json!({ "seed": "000000000000002a", "reproduce": "cargo trial run idle --from-wire" }));
-        assert_eq!((spec.seed.as_str(), spec.clients), ("000000000000002a", StoredClients::Workloads));
+        let spec = recovered(json!({ "reproduce": "cargo trial run idle --from-wire" }));
+        assert_eq!((spec.seed, spec.clients), (Seed(42), StoredClients::Workloads));
         assert!(spec.from_wire && !spec.derives_facts);
-        assert_eq!(recovered(&json!({ "reproduce": "trial replay folder" })).clients, StoredClients::Recorded);
+        assert_eq!(recovered(json!({ "reproduce": "trial replay folder" })).clients, StoredClients::Recorded);
     }
 
     #[test]
     fn the_arguments_of_an_application_are_not_flags_of_the_run() {
-        let spec = recovered(&json!({ "guests": {}, "reproduce": "trial run idle -- app --derive-facts" }));
+        let spec = recovered(json!({ "guests": {}, "reproduce": "trial run idle -- app --derive-facts" }));
         assert_eq!((spec.clients, spec.derives_facts), (StoredClients::Simulated, false));
     }
 }

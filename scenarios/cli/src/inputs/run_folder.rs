@@ -96,7 +96,7 @@ fn tuning_flags(kafka: &Value) -> String {
 
 fn read_spec(folder: Folder<'_>, results: &Value) -> Result<StoredSpec> {
     if !folder.has(SPEC) {
-        return Ok(StoredSpec::of_older_folder(folder.path, results));
+        return StoredSpec::of_older_folder(folder.path, results).map_err(|why| invalid(folder, "its seed", why));
     }
     serde_json::from_str(&read_text(folder, SPEC)?).map_err(|error| invalid(folder, SPEC, error))
 }
@@ -152,8 +152,7 @@ impl Recorded {
             return Err(invalid(folder, RESULTS, "it has no seed or no fingerprint"));
         };
         let stored = read_spec(folder, &results)?;
-        let seed =
-            u64::from_str_radix(&stored.seed, 16).map_err(|_| invalid(folder, "its seed", "expected 16 hex digits"))?;
+        let seed = stored.seed.0;
         let (clients, guests) = match stored.clients {
             StoredClients::Workloads => (ClientSpec::Workloads, None),
             StoredClients::Simulated => (ClientSpec::Workloads, Some(read_guests(folder, &results)?)),
