@@ -257,6 +257,7 @@ pub(crate) fn result(report: &CampaignReport) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use checker::RequirementKind;
 
     fn failure(number: usize, count: u64) -> FailureReport {
         FailureReport {
@@ -278,14 +279,18 @@ mod tests {
     fn report(failures: usize) -> CampaignReport {
         let guarantee =
             |check: &str, violated| (("scenario-0".to_owned(), check.to_owned()), Guarantee { runs: 10, violated });
-        CampaignReport {
+        let mut report = CampaignReport {
             runs: 500,
             verdicts: [("pass".to_owned(), 490), ("violation".to_owned(), 10)].into(),
             failures: (0..failures).map(|number| failure(number, 3)).collect(),
             guarantees: [guarantee("lost-write", 3), guarantee("unseen", 1), guarantee("duplicate", 0)].into(),
             repeated: (9, 0),
             ..CampaignReport::default()
-        }
+        };
+        let violated = |failure: &FailureReport| RequirementKind::Guarantee.violated(&failure.check, &failure.what);
+        report.require(Vec::from_iter(report.failures.iter().map(violated)));
+        report.require([RequirementKind::Runs.held("runs", 500)]);
+        report
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::text::counted;
 use crate::{AT_MOST, AssumptionKind, CampaignReport, CheckLine, RunReport};
-use checker::RequirementKind::{Application, Coverage, Fault, Guarantee, Limit, Runs, Scenario, Search};
+use checker::RequirementKind::{Application, Coverage, Fault, Guarantee, Limit, Scenario, Search};
 use checker::{CheckResult, Requirement, Requirements, Status, Verdict, Violation, exit};
 use serde_json::{Value, json};
 
@@ -164,12 +164,7 @@ impl CampaignReport {
     #[must_use]
     pub fn requirements(&self) -> Requirements {
         let mut all = self.requirements.clone();
-        if all.is_empty() {
-            // A program has filled the fields itself.
-            all.extend(self.failures.iter().map(|failure| Guarantee.violated(&failure.check, &failure.what)));
-            all.extend(self.gaps.iter().map(|gap| Runs.missing("runs", gap)));
-            all.extend((self.runs > 0).then(|| Runs.held("runs", self.runs)));
-        }
+
         all.extend(searches(&self.assumptions));
         all
     }
