@@ -2,11 +2,14 @@
 
 /// Prints the commit of the program, and then that of git: in a clone, and in its changed copy.
 const SCRIPT: &str = r#"
-rm -rf copied-clone && mkdir -p copied-clone/first/broker/support/commit copied-clone/first/scenarios/src && cd copied-clone/first
-cp -R "$CARGO_MANIFEST_DIR/src" broker/support/commit
+rm -rf copied-clone && mkdir -p copied-clone/first && cd copied-clone/first
+commit=broker/support/commit
+mkdir -p $commit scenarios/src
+cp -R "$CARGO_MANIFEST_DIR/src" $commit
 echo 'workspace = { members = ["scenarios"], resolver = "3" }' >Cargo.toml
-printf '%s\n' 'package = { name = "commit", edition = "2024" }' 'lib.proc-macro = true' >broker/support/commit/Cargo.toml
-printf '%s\n' 'package = { name = "scenarios", edition = "2024" }' 'dependencies.commit.path = "../broker/support/commit"' >scenarios/Cargo.toml
+printf '%s\n' 'package = { name = "commit", edition = "2024" }' 'lib.proc-macro = true' >$commit/Cargo.toml
+printf '%s\n' 'package = { name = "scenarios", edition = "2024" }' \
+  "dependencies.commit.path = '../$commit'" >scenarios/Cargo.toml
 unset $(git rev-parse --local-env-vars)
 git init -q
 

@@ -71,7 +71,8 @@ fn add_outside_host(world: &World, scene: &Scene, outside: Arc<Outside>) -> Host
     let host = world.add_node("application", Arc::new(|_, _| Box::pin(async {})));
     let (own, scene) = (world.clone(), scene.clone());
     let boot = move |env, _| -> Task {
-        let (bridge, scene) = (super::run(own.clone(), (host, env), scene.clone(), outside.clone()), scene.clone());
+        let bridge = super::run(own.clone(), (host, env), scene.clone(), outside.clone());
+        let scene = scene.clone();
         Box::pin(async move {
             bridge.await;
             scene.shared.client_done();

@@ -225,11 +225,9 @@ impl Bridge {
         });
         for index in rebalances {
             let Surroundings { world, host, env, scene, .. } = &self.around;
-            let (member, clock, shared) = (
-                crate::connection::idle_member::run(env.clone(), scene.clone(), index),
-                world.clone(),
-                scene.shared.clone(),
-            );
+            let member = crate::connection::idle_member::run(env.clone(), scene.clone(), index);
+            let clock = world.clone();
+            let shared = scene.shared.clone();
             let task = async move {
                 member.await;
                 shared.mailbox(|mailbox| _ = mailbox.faults[index].ended.get_or_insert(clock.now()));

@@ -70,7 +70,8 @@ fn take_end(path: &Path, limit: usize) -> Bytes {
 
 /// Each start leads to one [`Input::Checked`].
 pub(super) fn start_check(line: &str, addresses: &Addresses, events: &UnboundedSender<Event>) -> Option<Process> {
-    let (words, output) = (crate::simulated::in_shell(line), addresses.private.join("check.log"));
+    let words = crate::simulated::in_shell(line);
+    let output = addresses.private.join("check.log");
     let command =
         Command { words: words.into_iter().map(Into::into).collect(), prints_to: Destination::File(output.clone()) };
     command.launch(addresses, events, Some(output))

@@ -1,8 +1,8 @@
 //! An application inside the simulated world. Each instance of its command or its services is a guest on a host of its own.
 //!
-//! [`Guests`] does for the bridge what the event loop of [`crate::real_time`] does in real time: it has the processes and their sockets. A
-//! guest finds the brokers on its loopback interface, as under `trial serve`. Each such connection ends in the bridge, whose link
-//! continues it from the guest's host, so that faults of that host hit it.
+//! [`Guests`] does for the bridge what the event loop of [`crate::real_time`] does in real time: it has the processes
+//! and their sockets. A guest finds the brokers on its loopback interface, as under `trial serve`. Each such connection
+//! ends in the bridge, whose link continues it from the guest's host, so that faults of that host hit it.
 
 mod application;
 mod compose;

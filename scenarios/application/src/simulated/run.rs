@@ -1,5 +1,5 @@
-//! One run of a command inside the simulated world, from its plan to its report. [`crate::real_time`] does the same in real time, and
-//! [`super`] is the half inside the world.
+//! One run of a command inside the simulated world, from its plan to its report. [`crate::real_time`] does the same in
+//! real time, and [`super`] is the half inside the world.
 
 use super::{AGENT, Application, FIRST_PORT};
 use crate::{ClientSetup, Conversations, Ending, Finished, Outside};

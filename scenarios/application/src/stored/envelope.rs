@@ -4,7 +4,8 @@
 //! is a header in JSON on one line, and then a body in the format of postcard.
 //!
 //! Settings go into the header. A missing key gets its default, so a new setting needs no new version. The body holds
-//! the records and requests, which can take gigabytes. Their bytes stay as they are, so a search for secrets finds them.
+//! the records and requests, which can take gigabytes. Their bytes stay as they are, so a search for secrets finds
+//! them.
 
 use crate::input::last_values::Reference;
 use crate::{Details, Goal};

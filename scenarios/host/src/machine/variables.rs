@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
-/// Their values are recorded. None has a secret, and only `HOME` and `PATH` choose code, which [`super::Restored`] limits.
+/// Their values are recorded. None has a secret, and only `HOME` and `PATH` choose code, which [`super::Restored`]
+/// limits.
 const HARMLESS: &str = "CI HOME HOSTNAME LANG LANGUAGE LC_ADDRESS LC_ALL LC_COLLATE LC_CTYPE LC_IDENTIFICATION LC_MEASUREMENT \
     LC_MESSAGES LC_MONETARY LC_NAME LC_NUMERIC LC_PAPER LC_TELEPHONE LC_TIME LOGNAME NO_COLOR PATH PYTHONDONTWRITEBYTECODE \
     PYTHONFAULTHANDLER PYTHONHASHSEED PYTHONUNBUFFERED PYTHONUTF8 TMPDIR TZ USER";

@@ -663,7 +663,9 @@ struct WorldObserver {
 impl WorldObserver {
     /// Shows the judge the files that a fact is about, while they are still there.
     fn check_files(&self, inner: &mut Inner, fact: &Observation) -> Option<()> {
-        let (judge, node, at) = (inner.judge.as_mut()?, self.node, crate::history::moment(self.world.now()));
+        let judge = inner.judge.as_mut()?;
+        let node = self.node;
+        let at = crate::history::moment(self.world.now());
         let rules = |id: TopicIdPartition, decided: Decided| {
             Some(inner.settings.removal_rules(inner.view.names.get(&id.topic)?, node, decided.metadata_end))
         };
@@ -729,8 +731,8 @@ impl WorldObserver {
                     inner.replays.start(end).0,
                 )
                 .unwrap_or(0);
-                let (first, snapshot) =
-                    (format!("{first:020}"), crate::observers::files::removals::snapshot_name(end, epoch));
+                let first = format!("{first:020}");
+                let snapshot = crate::observers::files::removals::snapshot_name(end, epoch);
                 let disk = self.world.files_snapshot(self.host, METADATA_FOLDER, &|name| {
                     name == snapshot || name.ends_with(".log") && *name >= *first
                 });
@@ -752,7 +754,8 @@ impl Observer for WorldObserver {
         // Only the judge needs the places of these facts. The events of the trace and the reports get them when they are committed.
         if matches!(fact, Observation::CoordinatorWrote(_) | Observation::CoordinatorRestored(_)) {
             encode(&fact, |payload| self.world.trace().absorb(at, payload));
-            let (at, incarnation) = (crate::history::moment(at), u32::try_from(self.incarnation.0).unwrap_or(u32::MAX));
+            let at = crate::history::moment(at);
+            let incarnation = u32::try_from(self.incarnation.0).unwrap_or(u32::MAX);
             return self.shared.with(|inner| {
                 if let Some(judge) = &mut inner.judge {
                     self.world.metered("judge", || judge.observe(at, self.node, incarnation, &fact));
@@ -825,7 +828,8 @@ impl Observer for WorldObserver {
 
     fn replica_state(&self, state: &ReplicaState) {
         let folder = self.shared.view(|view| view.folder(self.node, state.partition));
-        let (at, has_synced) = (crate::history::moment(self.world.now()), state.recovery_point > Offset::ZERO);
+        let at = crate::history::moment(self.world.now());
+        let has_synced = state.recovery_point > Offset::ZERO;
         let unsynced = has_synced
             .then(|| crate::observers::files::replica_files::first_unsynced(&self.world, self.host, &folder))
             .flatten();

@@ -77,7 +77,8 @@ impl Scene {
         let client = Client::new(env.clone(), config);
         let (scene, session) = (self.clone(), self.recorder.session());
         client.on_metadata(move |received| {
-            let (asked, now) = (consumers::consume::asked_at(&env, &scene)(received.asked_at), scene.now());
+            let asked = consumers::consume::asked_at(&env, &scene)(received.asked_at);
+            let now = scene.now();
             scene.recorder.metadata(session, asked, now, received);
         });
         self.listen(&client, &client_id, u64::from(session.0));
