@@ -63,7 +63,7 @@ fn entry(timeline: &Timeline, same: &[Harmed]) -> Entry {
         _ => (Kind::DeliveredAgain, format!("Group {name} got {records} of {topic}{}.", again(count))),
     };
     let mut by_cause: Vec<_> = same.iter().collect();
-    by_cause.sort_by_key(|one| one.why);
+    by_cause.sort_by_key(|group| group.why);
     let causes = by_cause.chunk_by(|a, b| a.why == b.why);
     let mut causes: Vec<_> =
         causes.filter_map(|all| cause(timeline, all[0], all.iter().map(|one| one.records).sum())).collect();

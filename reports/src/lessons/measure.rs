@@ -165,7 +165,7 @@ pub(super) fn median_delivery(timeline: &Timeline) -> Option<Delivery> {
             }
         }
     }
-    all.sort_by_key(|one| one.delay());
+    all.sort_by_key(|measured| measured.delay());
     all.get(all.len() / 2).copied()
 }
 

@@ -18,6 +18,7 @@ mod document;
 mod grammar;
 mod import;
 mod read;
+mod stored;
 mod suggestions;
 mod supported;
 mod write;

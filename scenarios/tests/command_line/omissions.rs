@@ -53,3 +53,12 @@ fn a_run_that_is_killed_keeps_its_log() {
     assert_eq!(user.read("run/command.log"), "started\n");
     assert!(!user.0.path().join("run/run.json").exists());
 }
+
+#[test]
+fn a_chosen_read_latency_is_accepted_with_a_warning() {
+    let user = User::new();
+    for (latency, is_chosen) in [("2s", true), ("100us..1ms", false)] {
+        user.write("slow.toml", &format!("name = 'slow'\ndisk.read-latency = '{latency}'"));
+        assert_eq!(user.sees("scenario check slow.toml", 0, &[]).contains("`read-latency` has no effect"), is_chosen);
+    }
+}

@@ -28,13 +28,13 @@ pub(super) fn read(file: &Path, overrides: &[String]) -> anyhow::Result<BTreeMap
 }
 
 pub(super) fn apply_overrides(properties: &mut BTreeMap<String, String>, overrides: &[String]) -> anyhow::Result<()> {
-    for one in overrides {
-        match one.split_once('=') {
+    for assignment in overrides {
+        match assignment.split_once('=') {
             Some((key, value)) if !key.trim().is_empty() => {
                 properties.insert(key.trim().to_owned(), value.trim().to_owned());
             }
-            _ if broker_node::is_secret(one) => bail!("--override: expected KEY=VALUE"),
-            _ => bail!("--override {one}: expected KEY=VALUE"),
+            _ if broker_node::is_secret(assignment) => bail!("--override: expected KEY=VALUE"),
+            _ => bail!("--override {assignment}: expected KEY=VALUE"),
         }
     }
     Ok(())

@@ -1,4 +1,5 @@
-//! The runs that compare the tested Kafka with its baseline. All failed runs with the same faults share one series of them.
+//! The runs that compare the tested Kafka with its baseline. All failed runs with the same faults share one series of
+//! them.
 
 use super::rates::{MARGIN, SIGNIFICANCE, chance, excludes, sum};
 use crate::engine::Record;

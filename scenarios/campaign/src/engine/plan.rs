@@ -51,7 +51,8 @@ impl Named {
         self
     }
 
-    /// Turns `fail-fast` off. A known failure can be the first violation of a run, and must not hide the rest of that run.
+    /// Turns `fail-fast` off. A known failure can be the first violation of a run, and must not hide the rest of that
+    /// run.
     pub fn run_to_end(&mut self) {
         if std::mem::take(&mut self.scenario.run.fail_fast) {
             self.flags.push("--run-to-end".to_owned());

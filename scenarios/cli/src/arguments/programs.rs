@@ -15,8 +15,8 @@ pub(crate) struct CheckLine {
 /// The programs of a run besides `-- COMMAND`. No folder of a run supplies them.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct ProgramArgs {
-    /// Requires that the application runs inside the deterministic simulation, which needs Linux on x86-64. Without this
-    /// flag, `hunt` uses real time on other systems.
+    /// Requires that the application runs inside the deterministic simulation, which needs Linux on x86-64. Without
+    /// this flag, `hunt` uses real time on other systems.
     #[arg(long)]
     pub(crate) simulated: bool,
     /// A TOML file of services to run instead of a single command. Each service runs on its own simulated host. The

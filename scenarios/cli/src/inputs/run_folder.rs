@@ -1,6 +1,6 @@
 //! Reads the folder of a run, and runs it again.
 
-use super::selection::{load_scenario_for, selected_bug};
+use super::selection::{self, selected_bug};
 use super::simulated_application;
 use crate::arguments::BrokerArgs;
 use broker_security::TestUser;
@@ -163,7 +163,8 @@ impl Recorded {
         let packed = folder.bundle.map(|_| open(folder, SCENARIO)).transpose()?;
         let file =
             packed.as_ref().map_or(folder.path.join(SCENARIO), sim_guest::path_of_open).to_string_lossy().into_owned();
-        let Loaded { mut scenario, text: source, .. } = load_scenario_for(kind, &file, false)?;
+        let Loaded { mut scenario, text: source, .. } =
+            scenarios_file::check_for(kind, file.as_ref()).map_err(|errors| selection::invalid(&errors, false))?;
         // Up to 7e3fd76, the file of a folder had all features, also those that its Kafka lacked. Our broker has them all.
         if results["kafka"]["flags"].is_null() {
             scenario.cluster.required = Default::default();

@@ -23,7 +23,13 @@ pub(crate) fn load_scenario_for(clients: ClientKind, named: &str, color: bool) -
             format!("`trial scenario list` lists the catalog; for a file, write the extension: `{named}.toml`");
         return Err(Error::NothingSelected(format!("unknown scenario `{named}`{hint}\n{advice}")));
     }
-    scenarios_file::check_for(clients, Path::new(named)).map_err(|errors| invalid(&errors, color))
+    load_file(clients, Path::new(named), color)
+}
+
+pub(crate) fn load_file(clients: ClientKind, path: &Path, color: bool) -> Result<Loaded> {
+    let loaded = scenarios_file::check_for(clients, path).map_err(|errors| invalid(&errors, color))?;
+    loaded.obsolete_key().iter().for_each(|warning| eprintln!("warning: {}: {warning}", path.display()));
+    Ok(loaded)
 }
 
 /// Whether the command line names a file, and not a scenario of the catalog.

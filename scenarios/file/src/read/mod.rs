@@ -275,8 +275,8 @@ fn read_network(value: &Value<'_>) -> Option<Network> {
 fn read_disk(value: &Value<'_>) -> Option<Disk> {
     let defaults = Disk::default();
     let mut fields = value.table("`[disk]`".to_string())?;
-    // Stored scenarios contain this key. It never had an effect, because the simulated page cache holds every file.
-    let _: Option<crate::DurationRange> = fields.get("read-latency").and_then(|value| value.parse());
+
+    let _: Option<crate::DurationRange> = fields.get(crate::stored::READ_LATENCY).and_then(|value| value.parse());
     let disk = Disk {
         model: fields.or("model", defaults.model, |value| {
             value.choice(&[("torn", DiskModel::Torn), ("ordered", DiskModel::Ordered)])

@@ -94,8 +94,8 @@ impl RemovedSegments {
         Ok(Scan::new(self.segments[first..].iter().map(Segment::view).collect(), from))
     }
 
-    /// Renames the files for a later deletion, and returns their new paths. Checkpoint the log's start first, and do not
-    /// truncate the log before this ends: a new segment could have the name of a removed one.
+    /// Renames the files for a later deletion, and returns their new paths. Checkpoint the log's start first, and do
+    /// not truncate the log before this ends: a new segment could have the name of a removed one.
     pub(crate) async fn retire(self) -> Result<Vec<PathBuf>, StorageError> {
         let bases: Vec<Offset> = self.segments.iter().map(|segment| segment.base).collect();
         swap::retire(self.env.disk(), &self.dir, &bases).await

@@ -81,7 +81,8 @@ pub struct Record {
     pub(crate) sides: Vec<u32>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_cut_short: bool,
-    /// See [`kinds_of`]. Any other unexpected verdict is one kind. A run that is not reliable has none, so nothing excuses it.
+    /// See [`kinds_of`]. Any other unexpected verdict is one kind. A run that is not reliable has none, so nothing
+    /// excuses it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) kinds: BTreeMap<String, bool>,
     /// What `--accept` and `--baseline` have decided about them.
@@ -99,7 +100,8 @@ pub struct Record {
     /// Why a run with violations would be inconclusive without them. Only the shards of releases up to 0.4.0 have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) gap: Option<String>,
-    /// Failed runs with the same value share their comparison with the baseline. Empty without one, and in older shards.
+    /// Failed runs with the same value share their comparison with the baseline. Empty without one, and in older
+    /// shards.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) series: String,
     /// Each run of its scenario has the faults of that series.

@@ -208,7 +208,8 @@ fn add_up(files: &Files, mut all: BTreeMap<u64, Copies>, results: &mut Results) 
     if all.is_empty() { Ok(errors) } else { Err(Error::machine("a shard was replaced during the merge; merge again")) }
 }
 
-/// Shows each failure of a hunt by the shard that has shrunk it furthest. Without `dir`, its folder stays beside that shard.
+/// Shows each failure of a hunt by the shard that has shrunk it furthest. Without `dir`, its folder stays beside that
+/// shard.
 fn show_smallest(summary: &mut Summary, reductions: &[(Reduction, &Path)], dir: Option<&Path>) {
     for (signature, failure) in &mut summary.failures {
         let own = reductions.iter().filter(|(reduction, _)| reduction.signature == *signature);

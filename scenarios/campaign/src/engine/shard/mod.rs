@@ -1,7 +1,7 @@
 //! The file of a shard, in JSON lines: a header, each run as it finishes, and a checksum at the end.
 //!
-//! A file without the last line belongs to a job that still runs or was ended early. The same command resumes it, unless
-//! the application has changed. For that decision, the file also lists what its runs have depended on.
+//! A file without the last line belongs to a job that still runs or was ended early. The same command resumes it,
+//! unless the application has changed. For that decision, the file also lists what its runs have depended on.
 //!
 //! A command for another campaign sets the file aside under a name that no merge reads, so no result is lost or taken
 //! for that campaign's. The first command gets its file back.

@@ -1,9 +1,9 @@
 //! The runs of a verification, in order. Fresh draws follow them.
 //!
 //! Each regression and catalog scenario runs with one seed, except for the tags `slow` and `fails-on-purpose`. In
-//! scenarios/catalog/release, each folder has its own number of seeds. The suite counts runs instead of time, so a faster machine
-//! gives the same answer. Deadlines are never extended. A run that finishes but is inconclusive is retried with up to
-//! three other seeds.
+//! scenarios/catalog/release, each folder has its own number of seeds. The suite counts runs instead of time, so a
+//! faster machine gives the same answer. Deadlines are never extended. A run that finishes but is inconclusive is
+//! retried with up to three other seeds.
 
 use super::demands::{Demands, Part};
 use super::removed_conditions::RemovedConditions;

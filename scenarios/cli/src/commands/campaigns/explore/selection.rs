@@ -96,9 +96,9 @@ pub(super) fn select_with_settings(
     };
     scenarios.retain(|one| args.tags.is_empty() || one.scenario.tags.iter().any(|tag| args.tags.contains(tag)));
     if let Some(application) = application {
-        scenarios
-            .iter_mut()
-            .try_for_each(|one| simulated_application::adapt(&mut one.scenario, &one.named, application, common))?;
+        scenarios.iter_mut().try_for_each(|named| {
+            simulated_application::adapt(&mut named.scenario, &named.named, application, common)
+        })?;
     }
     if scenarios.is_empty() {
         return Err(Error::NothingSelected(

@@ -9,6 +9,7 @@ use crate::inputs::selection;
 use crate::inputs::settings::Settings;
 use clap::Subcommand;
 use scenarios_campaign::sources::swarm;
+use scenarios_file::ClientKind;
 use scenarios_program::{Error, Result};
 use std::io::Write;
 use std::path::PathBuf;
@@ -77,7 +78,7 @@ fn check(files: &[PathBuf], settings: &Settings, common: &Common) -> Result<()> 
     let mut valid = Vec::new();
     let mut errors = Vec::new();
     for path in files {
-        let loaded = scenarios_file::check(path).map_err(|errors| selection::invalid(&errors, common.is_colored()));
+        let loaded = selection::load_file(ClientKind::Own, path, common.is_colored());
         let applied = loaded.and_then(|mut loaded| {
             settings.apply(&loaded.file, &mut loaded.scenario, None).map(|()| loaded.scenario.name)
         });
