@@ -41,7 +41,8 @@ fn column(list: &Value, key: &str) -> BTreeSet<String> {
 
 #[test]
 fn the_catalog_keeps_its_names_and_exported_scenarios_stay_valid() {
-    let (catalog, mut checked) = (column(&trial_json(Path::new("."), "scenario list", 0), "name"), BTreeSet::new());
+    let catalog = column(&trial_json(Path::new("."), "scenario list", 0), "name");
+    let mut checked = BTreeSet::new();
     for dir in unpacked(..) {
         let dir = dir.path();
         let names = stems(&dir.join("catalog"));
