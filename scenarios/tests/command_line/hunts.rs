@@ -92,20 +92,19 @@ fn a_hunt_resumes_its_shard_with_the_failures_that_it_has_found() {
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn an_accepted_failure_neither_fails_a_hunt_nor_hides_another_one() {
-    // The last exit code fails each run, also the one without faults.
-    let user = user("", "./copy\nexit 1");
-    user.write("known", "command\n");
-    let line = hunt("--runs 2 --accept known");
-    user.sees(&hunt("--runs 2"), 10, &["1 run (3 planned)"]);
-    user.sees(&line, 0, &["ACCEPTED command", "3 runs", "Faults had an effect"]);
-    user.sees(&hunt("--time 1ms --accept known"), 11, &["Faults had an effect in 0 runs."]);
-
-    user.write("app.sh", "./copy careless\nexit 1");
-    user.sees(&line, 10, &["ACCEPTED command", "one · copies-complete", "20 of 20 keys"]);
+    // This check fails each run, also the one without faults.
+    let user = user("", "exec ./copy");
+    user.write("known", "own-check\n");
+    let line = hunt("--runs 2 --check false --accept known");
+    user.sees(&hunt("--runs 2 --check false"), 10, &["1 run (3 planned)"]);
+    user.sees(&line, 0, &["ACCEPTED own-check", "3 runs", "Faults had an effect"]);
+    user.sees(&hunt("--time 1ms --check false --accept known"), 11, &["Faults had an effect in 0 runs."]);
 
     user.write("app.sh", "exec ./copy careless");
+    user.sees(&line, 10, &["ACCEPTED own-check", "one · copies-complete", "20 of 20 keys"]);
+
     user.write("known", "copies-complete\n");
-    let accepted = user.json(&line);
+    let accepted = user.json(&hunt("--runs 2 --accept known"));
     assert_eq!(accepted["verdict"], "pass", "{accepted:#}");
     let again = accepted["kinds"][0]["reproduce"].as_str().unwrap().strip_prefix("trial ").unwrap();
     user.sees(again, 10, &["The application lost records"]);

@@ -99,7 +99,10 @@ impl FaultyRuns {
             let steps = &best.spec.scenario.steps;
             if !keeping.output.quiet {
                 let faults = counted(steps.len() as u64, "fault");
-                eprintln!("    to {faults}; {} with them follow, and as many without", counted(tries, "run"));
+                eprintln!(
+                    "    to {faults}; confirming that with {}, and with as many fault-free ones",
+                    counted(tries, "run")
+                );
             }
             let [with, without] =
                 [&steps[..], &[]].map(|steps| hunter.rate(best.spec.seed, steps, check, tries, false).0);
