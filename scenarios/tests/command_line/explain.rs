@@ -35,7 +35,8 @@ fn the_life_of_a_lost_record_comes_from_the_files_of_its_run() {
     // Another build has another fingerprint.
     let json = folder.path().join("run/run.json");
     let text = std::fs::read_to_string(&json).expect("a file");
-    let changed = text.replacen("\"fingerprint\": \"", "\"fingerprint\": \"f", 1);
+    let results: serde_json::Value = text.parse().expect("JSON");
+    let changed = text.replace(results["fingerprint"].as_str().expect("a fingerprint"), &"f".repeat(32));
     std::fs::write(&json, changed).expect("the file is writable");
     assert_eq!(outcome(folder.path(), &["explain", "run"]).0, life);
     let (_, error, code) = outcome(folder.path(), &["export", "run", "--to", "pcap"]);

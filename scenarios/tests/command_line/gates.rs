@@ -72,5 +72,6 @@ fn a_shard_of_a_verification_passes_alone_and_the_merge_needs_all() {
     }
     user.sees("merge all", 11, &["Too few runs in the swarm part: 2 of", "are missing"]);
     crate::schemas::assert_matches("verify", &user.json("merge all"));
-    user.sees("verify --shard 0/5000 --out all --campaign 1", 2, &["--campaign differs"]);
+    user.sees("verify --shard 0/5000 --out all --campaign 1", 0, &["--campaign differs"]);
+    user.sees("merge all", 14, &["cannot be merged, because --campaign differs"]);
 }

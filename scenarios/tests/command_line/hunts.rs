@@ -94,7 +94,7 @@ fn a_hunt_resumes_its_shard_with_the_failures_that_it_has_found() {
 fn an_accepted_failure_neither_fails_a_hunt_nor_hides_another_one() {
     // This check fails each run, also the one without faults.
     let user = user("", "exec ./copy");
-    user.write("known", "own-check\n");
+    user.write("known", "\u{feff}own-check\r\n");
     let line = hunt("--runs 2 --check false --accept known");
     user.sees(&hunt("--runs 2 --check false"), 10, &["1 run (3 planned)"]);
     user.sees(&line, 0, &["ACCEPTED own-check", "3 runs", "Faults had an effect"]);

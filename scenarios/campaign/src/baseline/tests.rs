@@ -143,7 +143,7 @@ fn only_a_kind_that_names_its_cause_is_old_in_other_scenarios_too() {
 #[test]
 fn an_accepted_failure_excuses_no_other() {
     let gate = KnownFailures {
-        accepted: Accepted::parse("\u{feff}# ours\r\nlate-registration \r\na / lost-write").unwrap(),
+        accepted: Accepted::parse("# ours\r\nlate-registration \r\na / lost-write").unwrap(),
         ..KnownFailures::default()
     };
     let code = |name, kinds| summary(&[decided(&gate, name, record(kinds), |_, _| unreachable!())]).exit_code();

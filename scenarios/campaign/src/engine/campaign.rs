@@ -147,7 +147,9 @@ impl Campaign {
     fn begin(&self, plan: &Identity) -> Result<Recorder> {
         let CampaignOptions { out, output, .. } = &self.options;
         let needs_no_run = plan.demands.as_ref().is_some_and(|demands| demands.is_unchanged);
-        if plan.kind() != Kind::Verify && plan.own_runs() == Some(0) || self.options.time == Some(Duration::ZERO) {
+        // The fault-free run, which each shard of a hunt has, is no reason to start one.
+        let is_empty = plan.kind() != Kind::Verify && self.plan.own_runs() == Some(0);
+        if is_empty || self.options.time == Some(Duration::ZERO) {
             return Err(Error::NothingSelected("nothing to run: this shard has no runs".to_owned()));
         }
         // A simulated program that lists the parent of this folder must find the same names in a later run.

@@ -60,6 +60,9 @@ pub(crate) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<()> {
     if let Some(file) = args.out.as_ref().map(|dir| dir.join(FILE)).filter(|file| file.exists()) {
         return Err(Error::Usage(format!("{} already exists; choose another folder or omit --out", file.display())));
     }
+    if let Some(file) = args.out.as_ref().filter(|out| out.is_file()) {
+        return Err(Error::Usage(format!("cannot write to {}: --out must name a folder", file.display())));
+    }
     let default_dir = || PathBuf::from(format!("target/trial/{}-{seed:016x}-shrunk", scenario.name));
     let dir = args.out.clone().unwrap_or_else(default_dir);
     if application.is_some() {

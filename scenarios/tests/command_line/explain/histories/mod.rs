@@ -130,8 +130,9 @@ fn the_size_of_a_history_is_limited() {
     let history = sequence(&[["read", "nil", "nil"]]);
     check(&history, &["--max-size", &history.len().to_string()], 0, "PASS");
     check(&history, &["--max-size", &(history.len() - 1).to_string()], 14, "--max-size");
-    let (_, stderr, code) = outcome(".".as_ref(), &["check", "/dev/zero"]);
-    assert!(code == Some(14) && stderr.contains("NUL bytes"), "{stderr}");
+    let (_, stderr, code) = outcome(".".as_ref(), &["check", "/dev/zero", "--max-size", "1MiB"]);
+    assert!(code == Some(14) && stderr.contains("larger than the limit of 1MiB"), "{stderr}");
+    check("\0\0\0", &[], 14, "NUL");
 }
 
 #[test]

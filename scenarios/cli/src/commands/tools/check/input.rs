@@ -25,9 +25,12 @@ pub(super) fn history(path: &Path, limit: Bytes) -> Result<String, String> {
 
 /// Reads the text of a file, a pipe or a device.
 pub(super) fn text(path: &Path, limit: Bytes) -> Result<String, String> {
-    let bytes = File::open(path).and_then(|file| user_text::read_bytes(file, limit.0)).map_err(|error| match error
-        .kind()
-    {
+    // Pipes and devices report a size of 0, so reading has a limit too.
+    let read = |file: File| match file.metadata()?.len() > limit.0 {
+        true => Err(ErrorKind::FileTooLarge.into()),
+        false => user_text::read_bytes(file, limit.0),
+    };
+    let bytes = File::open(path).and_then(read).map_err(|error| match error.kind() {
         ErrorKind::NotFound => "file not found; name a history or the folder of a run".to_owned(),
         ErrorKind::FileTooLarge => format!("the file is larger than the limit of {limit}; raise it with --max-size"),
         _ => error.to_string(),
