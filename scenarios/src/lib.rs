@@ -4,8 +4,10 @@
 
 /// Many seeds inside a test binary.
 pub mod explore {
-    pub use scenarios_campaign::engine::determinism::Compared;
-    pub use scenarios_campaign::engine::{Done, Ending, InProcessCampaign as Campaign, Named, Plan, seed_of};
+    pub use scenarios_campaign::engine::InProcessCampaign as Campaign;
+    pub use scenarios_campaign::plan::{Named, Plan, seed_of};
+    pub use scenarios_campaign::record::determinism::Compared;
+    pub use scenarios_campaign::record::{Done, Ending};
 }
 
 /// Scenario files, the catalog, and the types from which a program builds a [`Scenario`](file::Scenario).
@@ -39,7 +41,7 @@ pub mod run {
 
 /// A scenario that is generated from a seed.
 pub mod swarm {
-    pub use scenarios_campaign::sources::swarm::{NAME, draw};
+    pub use scenarios_campaign::swarm::{NAME, draw};
 }
 
 /// A custom workload.

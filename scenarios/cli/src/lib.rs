@@ -10,12 +10,12 @@ mod error;
 mod inputs;
 mod lessons;
 
-pub use arguments::Cli;
+pub use commands::Cli;
 
-use arguments::file_flags;
-use arguments::file_flags::FileFlags;
 use broker_types::OneLine;
 use clap::{CommandFactory, FromArgMatches};
+use commands::parsing::file_flags;
+use commands::parsing::file_flags::FileFlags;
 use std::ffi::OsString;
 use std::process::ExitCode;
 

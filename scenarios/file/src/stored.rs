@@ -3,7 +3,7 @@
 use crate::Loaded;
 
 /// The key had no effect in any release, because the simulated page cache holds every file.
-pub(crate) const READ_LATENCY: &str = "read-latency";
+const READ_LATENCY: &str = "read-latency";
 /// Earlier releases wrote this value into each scenario that they saved.
 const SAVED_READ_LATENCY: &str = "100us..1ms";
 

@@ -25,7 +25,8 @@ fn the_file_of_a_client_or_a_topic_is_refused_with_the_flags_that_replace_it() {
 
 #[test]
 fn a_campaign_does_not_pass_a_file_that_it_never_ran() {
-    let (user, explore) = (User::new(), "explore idle acks-one.toml --runs 1");
+    let user = User::new();
+    let explore = "explore idle acks-one.toml --runs 1";
     for format in ["text", "junit", "github"] {
         user.sees(&format!("--format {format} {explore} --out shard"), 11, &["1 scenario had no run: acks-one.toml."]);
     }

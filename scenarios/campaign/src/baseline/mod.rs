@@ -17,7 +17,8 @@ mod tests;
 pub use accepted::Accepted;
 pub use tally::Tally;
 
-use crate::engine::{Record, seed_of};
+use crate::plan::seed_of;
+use crate::record::Record;
 use broker_types::lean::LeanMap;
 use checker::{Requirement, RequirementKind, Verdict};
 use reports::kinds::{Decision, Share, Standing};

@@ -2,7 +2,7 @@
 //! them.
 
 use super::rates::{MARGIN, SIGNIFICANCE, chance, excludes, sum};
-use crate::engine::Record;
+use crate::record::Record;
 use reports::kinds::{Decision, Share, Standing};
 use reports::text::counted;
 use serde::{Deserialize, Serialize};

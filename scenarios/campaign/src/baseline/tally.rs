@@ -2,7 +2,7 @@
 
 use super::GAP;
 use super::rates::{MARGIN, chance, excluded_increase, excludes, sum};
-use crate::engine::Record;
+use crate::record::Record;
 use broker_types::lean::{LeanMap, LeanSet};
 use checker::Verdict;
 use reports::kinds::{Decision, KindReport, Share, Standing};

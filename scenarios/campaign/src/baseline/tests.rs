@@ -1,5 +1,6 @@
 use super::*;
-use crate::engine::{Problem, Summary};
+use crate::engine::Summary;
+use crate::record::Problem;
 use reports::kinds::KNOWN;
 
 const LOSS: &str = "lost-write: in a topic";

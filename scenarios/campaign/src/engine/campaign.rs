@@ -1,12 +1,13 @@
 //! The course of a campaign: open the shard, do the runs, keep and shrink the failures, and publish the results.
 
-use super::execution::{Executor, Status, in_parallel};
+use super::execution::{Status, in_parallel};
+use super::executor::Executor;
 use super::failing_runs::{keep_failures, keep_worst_runs};
 use super::shard::{Call, Header, Writer};
-use super::{
-    Identity, Keeping, Kind, Output, Plan, Record, Results, Source, Summary, interruption, out_folder, watch_signals,
-};
+use super::{Keeping, Output, Results, Source, Summary, interruption, out_folder, watch_signals};
 use crate::baseline::KnownFailures;
+use crate::plan::{Identity, Kind, Plan};
+use crate::record::Record;
 use checker::{RequirementKind, Requirements};
 use reports::text::counted;
 use scenarios_host::machine::Dependency;

@@ -1,40 +1,23 @@
 //! Keeps the files of one run for each kind of failure, and shrinks that run.
 
-use super::execution::{Job, Shrinking, shrink_in_worker};
+use super::keeping::{Keeping, write_files};
 use super::shard::Writer;
-use super::{Failure, Output, Results, Source, interruption};
-use checker::Verdict;
+use super::{Failure, Results, Source, interruption};
 use reports::CampaignReport;
-use scenarios_program::{Error, Result};
+use scenarios_program::Error;
 use scenarios_runner::bench::real_time;
-use scenarios_runner::phases::Options;
-use scenarios_spec::RunSpec;
-use scenarios_spec::folder::{HISTORY, PAGE};
+use scenarios_spec::folder::PAGE;
 use std::cmp::Reverse;
 use std::path::Path;
-use std::time::Duration;
 
 /// The files of at most this many failures are kept.
 const KEPT: usize = 20;
 /// The limit after a signal, when the user or a scheduler waits for the end.
 const KEPT_AFTER_SIGNAL: usize = 5;
-/// How long the last candidates may run beyond the time for their failure.
-const OVERTIME: Duration = Duration::from_secs(10);
-
-/// Where the files of a failure go, and how much work may go into shrinking it.
-#[derive(Clone, Copy)]
-pub struct Keeping<'a> {
-    pub(crate) dir: &'a Path,
-    pub(crate) jobs: usize,
-    /// `None` leaves the failure as it is.
-    pub(crate) shrink_time: Option<Duration>,
-    pub(crate) output: Output,
-}
-
 /// Keeps the most frequent of the open failures. Each gets an equal share of the remaining time for shrinking.
 ///
 /// If a run `is_slow`, none is repeated after a signal. Returns the errors, which do not stop the other failures.
-pub(super) fn keep_failures(
+pub(crate) fn keep_failures(
     results: &mut Results,
     source: &dyn Source,
     keeping: &Keeping<'_>,
@@ -77,7 +60,7 @@ pub(super) fn keep_failures(
 }
 
 /// Adds the files of the runs that did the most harm, and returns the errors.
-pub(super) fn keep_worst_runs(report: &mut CampaignReport, source: &dyn Source, dir: &Path) -> Vec<Error> {
+pub(crate) fn keep_worst_runs(report: &mut CampaignReport, source: &dyn Source, dir: &Path) -> Vec<Error> {
     let CampaignReport { account, accounts, compared, failures, .. } = report;
     let sides: Vec<_> = if compared.is_empty() { vec![account] } else { accounts.values_mut().collect() };
 
@@ -94,49 +77,4 @@ pub(super) fn keep_worst_runs(report: &mut CampaignReport, source: &dyn Source, 
         }
     }
     errors
-}
-
-impl Keeping<'_> {
-    /// Repeats a run for its files, and adds the smallest scenario that fails in the same way with the same seed.
-    pub(super) fn save_and_shrink(&self, Failure { signature, run, .. }: &Failure, spec: &RunSpec) -> Result<()> {
-        let folder = self.dir.join(run.folder());
-        if run.fingerprint.is_none() {
-            // This run would crash or hang this process too. The files of an earlier campaign must not stand in for it.
-            let _ = std::fs::remove_dir_all(&folder);
-            return Ok(());
-        }
-        let verdict = write_files(spec, &folder)?;
-        let (Verdict::Violation, Some(time), None) = (verdict, self.shrink_time, interruption()) else { return Ok(()) };
-
-        self.announce(signature, time);
-        let job = Job {
-            k: run.k,
-            spec: spec.clone(),
-            observes: false,
-            lists_dependencies: false,
-            guest_logs: None,
-            shrink: Some(Shrinking { dir: folder.into(), jobs: self.jobs, time }),
-        };
-        let limit = real_time() + time + OVERTIME;
-        match shrink_in_worker(&job, &|| interruption().is_some() || real_time() > limit) {
-            Ok(_) if self.output.quiet => {}
-            Ok(size) => eprintln!("    to {size}"),
-            Err(why) => eprintln!("note: shrinking {signature} ended early: {why}"),
-        }
-        Ok(())
-    }
-
-    pub(crate) fn announce(&self, signature: &str, time: Duration) {
-        if !self.output.quiet {
-            let seconds = time.as_secs_f64();
-            eprintln!("shrinking {signature} for up to {seconds:.0} s; Ctrl+C or --no-shrink skips this");
-        }
-    }
-}
-
-fn write_files(spec: &RunSpec, folder: &Path) -> Result<Verdict> {
-    let _ = std::fs::remove_dir_all(folder);
-    let mut run = spec.run(&Options { history: Some(folder.join(HISTORY)), ..Options::default() });
-    spec.save(&mut run, folder).map_err(|error| Error::cannot_write(folder, error))?;
-    Ok(run.report.verdict)
 }

@@ -34,7 +34,7 @@ pub struct Output {
 
 impl Output {
     /// The folder for a campaign's page and failing runs. A quiet command without `--out` writes neither.
-    pub(super) fn folder(self, out: Option<&Path>) -> Option<&Path> {
+    pub(crate) fn folder(self, out: Option<&Path>) -> Option<&Path> {
         (out.is_some() || !self.quiet).then(|| out_folder(out))
     }
 }

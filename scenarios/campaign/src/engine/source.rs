@@ -1,6 +1,8 @@
 //! All that differs between one kind of campaign and another.
 
-use super::{Failure, Identity, Keeping, Record, Reduction};
+use super::{Failure, Keeping, Reduction};
+use crate::plan::Identity;
+use crate::record::Record;
 use scenarios_application::Finished;
 use scenarios_program::Result;
 use scenarios_spec::RunSpec;

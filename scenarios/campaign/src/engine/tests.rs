@@ -1,5 +1,7 @@
-use super::determinism::Compared;
 use super::*;
+use crate::plan::{Identity, Named, Plan, interleaved, seed_of};
+use crate::record::determinism::Compared;
+use crate::record::{Done, Ending, Record};
 use broker_types::lean::{LeanMap, LeanSet};
 use checker::Verdict;
 use scenarios_runner::phases::Options;

@@ -13,7 +13,8 @@ pub use report::Report;
 pub use store::{Results, Store};
 
 use crate::engine::{Job, Workers};
-use crate::engine::{Named, Record, seed_of};
+use crate::plan::{Named, seed_of};
+use crate::record::Record;
 use checker::Verdict;
 use scenarios_apache::{Apache, Mutant};
 use scenarios_spec::RunSpec;

@@ -1,5 +1,5 @@
 use super::*;
-use crate::engine::Problem;
+use crate::record::Problem;
 
 /// Three conditions with the sides 0 to 5, and a call with the side 6.
 fn mutants() -> Vec<Mutant> {

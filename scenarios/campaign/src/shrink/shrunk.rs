@@ -228,7 +228,7 @@ impl Shrunk {
         lines.push(format!("Run again    {}", self.command(file)));
         let (failed, runs) = (self.count_seeds(&self.outcome.ending) as u64, self.seeds.len() as u64);
         lines.extend(
-            crate::engine::FixTest::of(&self.spec(file))
+            crate::record::FixTest::of(&self.spec(file))
                 .map(|test| format!("Test a fix   {}", test.line(failed, runs))),
         );
         lines.join("\n")

@@ -2,37 +2,16 @@
 //!
 //! All variants get the same seeds, as with `explore --compare`. The first seed is that of the explained run.
 
-use crate::engine::{Identity, Named, Plan, Record, Source};
-use reports::account::{Account, Cure, Kind};
-use reports::experiments::{Experiment, Runs, Tried};
+use crate::engine::Source;
+use crate::plan::{Fix, Identity, Named, Plan, TestedFixes};
+use reports::account::Account;
 use reports::text::counted;
 use scenarios_application::Finished;
 use scenarios_file::{Action, ExpectedVerdict, Overrides, Scenario};
 use scenarios_program::Result;
 use scenarios_runner::phases::{MAX_MEMORY, schedule};
 use scenarios_spec::{ClientSpec, RunSpec};
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
-
-/// A fix, as the header of a shard stores it.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-struct Fix {
-    cure: Cure,
-    /// Each `KEY=VALUE` of `--set`.
-    settings: Vec<String>,
-    /// The kinds of impact for which the report offers the fix.
-    kinds: Vec<Kind>,
-    /// Why the fix has no variant.
-    untested: Option<String>,
-}
-
-/// What a merge must know about a test of fixes.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub struct TestedFixes {
-    pub(crate) first_seed: u64,
-    fixes: Vec<Fix>,
-}
 
 pub struct Fixes {
     pub plan: Plan,
@@ -141,30 +120,5 @@ impl Source for Fixes {
     fn first_run(&self) -> Result<Option<(RunSpec, Finished)>> {
         let run = self.first_run.lock().unwrap_or_else(PoisonError::into_inner).take();
         Ok(run.map(|run| (self.explained.clone(), run)))
-    }
-}
-
-/// The results of each variant, by its position in the plan.
-#[derive(Default)]
-pub(crate) struct FixRuns(BTreeMap<u64, Runs>);
-
-impl FixRuns {
-    pub(crate) fn add(&mut self, record: &Record, plan: &Identity) {
-        let variants = plan.scenarios.len().max(1) as u64;
-        let check = record.problem.as_ref().map(|problem| problem.check.clone());
-        let tried = Tried { verdict: record.verdict.clone(), check, totals: record.account.clone() };
-        self.0.entry(record.k % variants).or_default().insert(record.k / variants, tried);
-    }
-
-    /// The runs without any fix, and those of each fix.
-    pub(crate) fn experiments(&self, plan: &Identity) -> (Runs, Vec<Experiment>) {
-        let runs_of = |variant: u64| self.0.get(&variant).cloned().unwrap_or_default();
-        let mut variant = 0;
-        let experiment = |Fix { cure, settings, kinds, untested }| {
-            variant += u64::from(Option::is_none(&untested));
-            Experiment { cure, settings, kinds, runs: untested.map_or_else(|| Ok(runs_of(variant)), Err) }
-        };
-        let experiments = plan.fixes.iter().flat_map(|tested| tested.fixes.clone()).map(experiment).collect();
-        (if variant > 0 { runs_of(0) } else { Runs::new() }, experiments)
     }
 }

@@ -5,8 +5,6 @@ pub mod crash_points;
 pub(crate) mod fixes;
 pub mod hunt;
 mod scenarios;
-pub(crate) mod steps;
-pub mod swarm;
 pub mod verify;
 
 pub use fixes::Fixes;

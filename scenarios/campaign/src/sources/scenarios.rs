@@ -1,6 +1,8 @@
 //! The scenarios of a plan in turn, as the source of `trial explore`.
 
-use crate::engine::{Identity, Plan, Record, Source};
+use crate::engine::Source;
+use crate::plan::{Identity, Plan};
+use crate::record::Record;
 use reports::text::counted;
 use scenarios_application::Finished;
 use scenarios_spec::{ClientSpec, RunSpec};
@@ -12,7 +14,7 @@ pub struct Scenarios {
 }
 
 /// `20 runs over 2 scenarios`
-pub(super) fn describe(plan: &Plan) -> String {
+pub(crate) fn describe(plan: &Plan) -> String {
     let runs = plan.own_runs().map_or_else(|| "runs".to_owned(), |runs| counted(runs, "run"));
     match &plan.scenarios[..] {
         [only] if only.has_only_storms() => format!("{runs} of generated stress scenarios"),

@@ -1,11 +1,12 @@
 //! The arguments that `explore`, `hunt` and `verify` share, because the engine implements them.
 
 use super::Common;
+use super::jobs::jobs_for;
 use super::values::{parse_limit, parse_seed, parse_shard};
-use crate::inputs::jobs::jobs_for;
 use clap::Args;
 use scenarios_campaign::baseline::KnownFailures;
-use scenarios_campaign::engine::{CampaignOptions, Named, Plan, shrink_time};
+use scenarios_campaign::engine::{CampaignOptions, shrink_time};
+use scenarios_campaign::plan::{Named, Plan};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,7 +1,8 @@
 //! `--corpus` of `explore`, `verify`, `hunt` and `merge`.
 
 use reports::text::counted;
-use scenarios_campaign::engine::{Plan, out_folder};
+use scenarios_campaign::engine::out_folder;
+use scenarios_campaign::plan::Plan;
 use scenarios_campaign::sources::corpus;
 use scenarios_campaign::sources::corpus::Search;
 use scenarios_program::{Error, Result};

@@ -3,7 +3,6 @@
 pub(crate) mod corpus;
 pub(crate) mod folders;
 pub(crate) mod input_records;
-pub(crate) mod jobs;
 pub(crate) mod known_failures;
 pub(crate) mod real_time_application;
 pub(crate) mod run_folder;

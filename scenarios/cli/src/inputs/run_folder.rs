@@ -1,14 +1,14 @@
 //! Reads the folder of a run, and runs it again.
 
-use super::selection::{self, selected_bug};
-use super::simulated_application;
+use super::selection::selected_bug;
+use super::{selection, simulated_application};
 use crate::arguments::BrokerArgs;
 use broker_security::TestUser;
 use reports::guests::Inputs;
 use reports::{Fingerprint, RunReport};
 use scenarios_application::simulated::{Application, COMMAND_OPTIONS, CommandOptions};
 use scenarios_application::{Finished, MAX_SIZE, RECORDING, Recording};
-use scenarios_campaign::engine::determinism::{first_difference, read_checkpoints};
+use scenarios_campaign::record::determinism::{first_difference, read_checkpoints};
 use scenarios_file::{ClientKind, Loaded, Scenario, Software};
 use scenarios_host::machine::bundle::Bundle;
 use scenarios_host::machine::{MACHINE, Machine, Record};
@@ -148,7 +148,7 @@ impl Recorded {
         let folder = folder.into();
         let results = read_results(folder)?;
         let text = |key: &str| results.get(key).and_then(Value::as_str);
-        let (Some(_), Some(fingerprint)) = (text("seed"), text("fingerprint").and_then(|hex| hex.parse().ok())) else {
+        let Some(fingerprint) = text("seed").and(text("fingerprint")).and_then(|hex| hex.parse().ok()) else {
             return Err(invalid(folder, RESULTS, "it has no seed or no fingerprint"));
         };
         let stored = read_spec(folder, &results)?;

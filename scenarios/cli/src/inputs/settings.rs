@@ -63,7 +63,7 @@ impl Settings {
     /// The settings of `--config` that each draw of the swarm keeps.
     pub(crate) fn kept_by_swarm(&self) -> Result<Option<&Config>> {
         let Some(kept) = self.overrides.kept_by_swarm() else { return Ok(None) };
-        if scenarios_campaign::sources::swarm::can_keep(&self.software, kept) {
+        if scenarios_campaign::swarm::can_keep(&self.software, kept) {
             return Ok(Some(kept));
         }
         let why = "no generated scenario (at most 5 brokers) can run with these settings; try them with `trial run leader-crash`";
@@ -165,7 +165,7 @@ pub(crate) fn software_of(
 
 /// A file with the name of the swarm wins.
 pub(crate) fn is_swarm(named: &str) -> bool {
-    named == scenarios_campaign::sources::swarm::NAME && !Path::new(named).is_file()
+    named == scenarios_campaign::swarm::NAME && !Path::new(named).is_file()
 }
 
 pub(crate) fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {

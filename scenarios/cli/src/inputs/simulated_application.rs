@@ -136,7 +136,7 @@ pub(crate) fn scenario(named: &str, application: &Application, common: &Common) 
 }
 
 pub(crate) fn load(named: &str, application: &Application, common: &Common) -> Result<Loaded> {
-    if named == scenarios_campaign::sources::swarm::NAME && !Path::new(named).is_file() {
+    if named == scenarios_campaign::swarm::NAME && !Path::new(named).is_file() {
         return Err(Error::usage("the swarm takes no command; `hunt` injects faults into an application"));
     }
     load_scenario_for(ClientKind::Guests(application.options.instances), named, common.is_colored())

@@ -276,7 +276,8 @@ fn read_disk(value: &Value<'_>) -> Option<Disk> {
     let defaults = Disk::default();
     let mut fields = value.table("`[disk]`".to_string())?;
 
-    let _: Option<crate::DurationRange> = fields.get(crate::stored::READ_LATENCY).and_then(|value| value.parse());
+    // Stored scenarios contain this key.
+    let _: Option<crate::DurationRange> = fields.get("read-latency").and_then(|value| value.parse());
     let disk = Disk {
         model: fields.or("model", defaults.model, |value| {
             value.choice(&[("torn", DiskModel::Torn), ("ordered", DiskModel::Ordered)])

@@ -395,12 +395,10 @@ impl<'a> Faults<'a> {
 
     /// Starts a record and returns its index.
     fn record(&mut self, step: &Fired, target: String) -> usize {
-        let mut hit = Hit::default();
-        hit.directory = step.directory;
         self.records.push(Record {
             word: step.word,
             target,
-            hit,
+            hit: Hit { directory: step.directory, ..Hit::default() },
             nodes: Vec::new(),
             from: self.cluster.world.now(),
             to: None,

@@ -1,8 +1,9 @@
 //! Runs a campaign on threads of this process, which can be a test binary.
 
 use super::{COMPARED_ONE_IN, in_order, in_parallel};
-use crate::engine::determinism::rerun;
-use crate::engine::{Done, Ending, Plan};
+use crate::plan::Plan;
+use crate::record::determinism::rerun;
+use crate::record::{Done, Ending};
 use scenarios_host::machine::Machine;
 use scenarios_runner::bench::real_time;
 use scenarios_runner::phases::Options;

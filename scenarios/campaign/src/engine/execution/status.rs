@@ -1,6 +1,7 @@
 //! The progress of a campaign on stderr.
 
-use crate::engine::{Progress, Record, Summary};
+use crate::engine::{Progress, Summary};
+use crate::record::Record;
 use std::io::Write;
 use std::time::{Duration, Instant};
 
@@ -8,7 +9,7 @@ use std::time::{Duration, Instant};
 const PLAIN_EVERY: Duration = Duration::from_secs(30);
 
 /// The status line of a campaign.
-pub(in crate::engine) struct Status {
+pub(crate) struct Status {
     progress: Progress,
     runs: Option<u64>,
     time: Option<Duration>,
@@ -19,16 +20,16 @@ pub(in crate::engine) struct Status {
 
 #[expect(clippy::disallowed_methods, reason = "status and time limit use real time")]
 impl Status {
-    pub(in crate::engine) fn new(progress: Progress, runs: Option<u64>, time: Option<Duration>) -> Self {
+    pub(crate) fn new(progress: Progress, runs: Option<u64>, time: Option<Duration>) -> Self {
         Status { progress, runs, time, started: Instant::now(), printed: Duration::ZERO, signal: None }
     }
 
-    pub(in crate::engine) fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         self.time.is_some_and(|time| self.started.elapsed() >= time)
     }
 
     /// A long campaign can be killed before its summary, so its progress names each new kind of failure in one line.
-    pub(in crate::engine) fn announce(&self, record: &Record, before: &Summary) {
+    pub(crate) fn announce(&self, record: &Record, before: &Summary) {
         let is_long = self.progress != Progress::None && self.started.elapsed() >= PLAIN_EVERY;
         if let Some(problem) = &record.problem
             && is_long
@@ -41,11 +42,11 @@ impl Status {
     }
 
     /// The time since the first call, which follows the signal.
-    pub(in crate::engine) fn since_signal(&mut self) -> Duration {
+    pub(crate) fn since_signal(&mut self) -> Duration {
         self.signal.get_or_insert_with(Instant::now).elapsed()
     }
 
-    pub(in crate::engine) fn print(&mut self, summary: &Summary) {
+    pub(crate) fn print(&mut self, summary: &Summary) {
         let elapsed = self.started.elapsed();
         let live = match self.progress {
             Progress::None => return,
@@ -62,7 +63,7 @@ impl Status {
         let _ = err.flush();
     }
 
-    pub(in crate::engine) fn clear(&self) {
+    pub(crate) fn clear(&self) {
         if self.progress == Progress::Auto {
             eprint!("\r\x1b[K");
         }

@@ -3,7 +3,7 @@
 //! A worker reads one [`Job`] per line, and answers with lines of [`Message`]. It exits when its input closes, also in the
 //! middle of a run. That happens however its parent ends.
 
-use crate::engine::Record;
+use crate::record::Record;
 use bytes::Bytes;
 use scenarios_runner::bench::real_time;
 use scenarios_runner::phases::Options;
@@ -139,7 +139,7 @@ impl Workers {
 ///
 /// # Errors
 /// Why it ended early. The file has the smallest scenario up to then.
-pub(in crate::engine) fn shrink_in_worker(job: &Job, give_up: &dyn Fn() -> bool) -> Result<String, String> {
+pub(crate) fn shrink_in_worker(job: &Job, give_up: &dyn Fn() -> bool) -> Result<String, String> {
     let mut process = Process::start().map_err(|error| error.to_string())?;
     process.send(job).map_err(|error| error.to_string())?;
     process.receive(Duration::MAX, give_up).map_err(|loss| match loss {
@@ -162,7 +162,7 @@ impl Process {
         std::thread::Builder::new().spawn(move || {
             BufReader::new(output).split(b'\n').map_while(Result::ok).try_for_each(|line| sender.send(line))
         })?;
-        let mut command = crate::engine::determinism::this_program()?;
+        let mut command = crate::record::determinism::this_program()?;
         // A backtrace would take the place of the cause in the last lines.
         command.arg0("trial").arg("worker").env("RUST_BACKTRACE", "0");
         let child = command.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer).spawn()?;

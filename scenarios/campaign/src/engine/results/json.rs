@@ -2,9 +2,9 @@
 
 use super::summary::smallest;
 use super::{Failure, Results, Summary};
-use crate::engine::Plan;
-use reports::Seed;
+use crate::plan::Plan;
 use reports::changes::Changes;
+use reports::{Seed, Slow};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -12,9 +12,11 @@ const SCHEMA: &str = "kafka-trial/explore/v1";
 
 impl Results {
     /// The results without their verdict.
-    pub(super) fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         let Results { plan, summary, folders, .. } = self;
         let (repeated, different) = summary.totals.repeated;
+        let slow =
+            |(wait, command): &(Slow, String)| json!({ "runs": summary.slow.0, "worst": wait, "reproduce": command });
         let group = |failure: &Failure| {
             let run = &failure.run;
             let mut group = json!({
@@ -54,7 +56,7 @@ impl Results {
             "verdicts": summary.totals.verdicts,
             "failures": summary.failures.values().map(group).collect::<Vec<_>>(),
             "kinds": summary.tally.kinds(),
-            "slow": summary.slow.1.as_ref().map(|(slow, command)| json!({ "runs": summary.slow.0, "worst": slow, "reproduce": command })),
+            "slow": summary.slow.1.as_ref().map(slow),
             "assumptions": summary.assumptions,
             "changed_methods": summary.changes(plan).as_ref().map(Changes::json),
             "swarm": (summary.totals.drawn > 0).then(|| json!({

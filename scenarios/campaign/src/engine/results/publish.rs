@@ -1,7 +1,9 @@
 //! Prints the results of a campaign, and writes its page.
 
-use super::{Done, Ending, Results, Summary};
-use crate::engine::{Format, Identity, Kind, Output};
+use super::{Results, Summary};
+use crate::engine::{Format, Output};
+use crate::plan::{Identity, Kind};
+use crate::record::{Done, Ending};
 use checker::{RequirementKind, Requirements};
 use reports::text::{counted, list};
 use reports::verify::Verification;
@@ -14,7 +16,7 @@ use std::time::Duration;
 
 impl Results {
     /// Prints `report`, and saves it as `page`. Returns the requirements of the verdict, and adds to `errors`.
-    pub(in crate::engine) fn publish(
+    pub(crate) fn publish(
         &self,
         report: CampaignReport,
         page: Option<&Path>,
@@ -57,7 +59,7 @@ impl Results {
             Format::Json => {
                 // The scenarios do not take turns, so only their names show what has run.
                 let has_no_run = |name: &&String| {
-                    *name != crate::sources::swarm::NAME && !verification.campaign.scenarios.contains_key(*name)
+                    *name != crate::swarm::NAME && !verification.campaign.scenarios.contains_key(*name)
                 };
                 let mut json = self.json();
                 json["scenarios_without_run"] =

@@ -1,7 +1,7 @@
 //! The reduced run that a hunt shows in place of the one that has failed.
 
-use super::fix_test::FixTest;
 use crate::engine::{FailingRun, Failure};
+use crate::record::FixTest;
 use reports::{Fingerprint, Seed};
 use scenarios_program::shell::quote_path;
 use scenarios_spec::RunSpec;
@@ -44,7 +44,7 @@ impl Reduction {
             faults_in_words: run.faults.clone(),
             command: spec.command_around_name(),
             rate: Value::Null,
-            fix_test: FixTest::of(spec).filter(|_| run.fix_test.is_some()),
+            fix_test: if run.fix_test.is_some() { FixTest::of(spec) } else { None },
         }
     }
 

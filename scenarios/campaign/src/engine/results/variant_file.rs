@@ -1,6 +1,7 @@
 //! Saves the scenario of a variant where the command of its run expects it.
 
-use crate::engine::{Record, Summary, VariantFile};
+use crate::engine::Summary;
+use crate::record::{Record, VariantFile};
 use reports::Seed;
 use scenarios_program::shell::quote_path;
 use scenarios_program::{Error, Result};

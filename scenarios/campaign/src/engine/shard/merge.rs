@@ -3,10 +3,12 @@
 //! Retried jobs leave several copies of a run. The files are read twice: to choose one copy of each run, and to add up the
 //! chosen ones. So only a few bytes of each run stay in memory.
 
+use super::stored::refusal_of;
 use super::{End, Header, Reader};
-use crate::engine::determinism::OtherRun;
-use crate::engine::{Identity, Kind, Output, Record, Reduction, Results, Summary, out_folder};
-use crate::stored::refusal_of;
+use crate::engine::{Output, Reduction, Results, Summary, out_folder};
+use crate::plan::{Identity, Kind};
+use crate::record::Record;
+use crate::record::determinism::OtherRun;
 use broker_types::OneLine;
 use checker::{RequirementKind, Requirements};
 use reports::Fingerprint;

@@ -8,13 +8,16 @@
 
 mod from_environment;
 mod merge;
+mod stored;
 mod writer;
 
 pub use from_environment::detect;
 pub use merge::merge;
-pub(super) use writer::{Call, Writer};
+pub(crate) use writer::{Call, Writer};
 
-use super::{Identity, Named, Record, Reduction};
+use super::Reduction;
+use crate::plan::{Identity, Named};
+use crate::record::Record;
 use scenarios_file::Scenario;
 use scenarios_host::machine::Dependencies;
 use serde::{Deserialize, Serialize};

@@ -1,8 +1,9 @@
 //! Starts or resumes the file of a shard, and appends each result.
 
+use super::stored::refusal_of;
 use super::{DEPENDENCIES_PER_LINE, Header, Line, MAX_SHARDS, Reader};
-use crate::engine::{Record, Reduction};
-use crate::stored::refusal_of;
+use crate::engine::Reduction;
+use crate::record::Record;
 use scenarios_host::machine::{Dependencies, Dependency};
 use scenarios_program::{Error, Result};
 use scenarios_spec::ClientSpec;
@@ -14,21 +15,21 @@ use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The command that opens a shard.
-pub(in crate::engine) struct Call<'a> {
-    pub(in crate::engine) clients: &'a ClientSpec,
-    pub(in crate::engine) ci_build_id: Option<&'a str>,
+pub(crate) struct Call<'a> {
+    pub(crate) clients: &'a ClientSpec,
+    pub(crate) ci_build_id: Option<&'a str>,
 }
 
-pub(in crate::engine) struct Writer {
-    pub(in crate::engine) path: PathBuf,
+pub(crate) struct Writer {
+    pub(crate) path: PathBuf,
     file: File,
     checksum: u64,
     /// The dependencies that the file lists. Empty without an application.
     dependencies: Dependencies,
     /// What has changed since the earlier runs of the file, if those were discarded for that reason.
-    pub(in crate::engine) changed: Option<Dependency>,
+    pub(crate) changed: Option<Dependency>,
     /// If the file was of another campaign: how that campaign differs, and where its file is now.
-    pub(in crate::engine) set_aside: Option<(String, PathBuf)>,
+    pub(crate) set_aside: Option<(String, PathBuf)>,
 }
 
 /// Opens a file for appending, and keeps other commands away from it.
@@ -54,12 +55,7 @@ impl Writer {
     ///
     /// # Errors
     /// The file is damaged, is in use, or cannot be written.
-    pub(in crate::engine) fn open(
-        dir: &Path,
-        header: &Header,
-        call: &Call<'_>,
-        earlier: &mut dyn FnMut(Record),
-    ) -> Result<Self> {
+    pub(crate) fn open(dir: &Path, header: &Header, call: &Call<'_>, earlier: &mut dyn FnMut(Record)) -> Result<Self> {
         let (shard, of) = header.plan.shard;
         if of > MAX_SHARDS {
             return Err(Error::Usage(format!("a campaign has at most {MAX_SHARDS} shards")));
@@ -135,7 +131,7 @@ impl Writer {
         lines.into_iter().try_for_each(|line| self.write(&Line::<()>::Dependencies(line)))
     }
 
-    pub(in crate::engine) fn add(&mut self, mut record: Record) -> Result<()> {
+    pub(crate) fn add(&mut self, mut record: Record) -> Result<()> {
         let mut dependencies = std::mem::take(&mut record.dependencies);
         if record.fingerprint.is_none() && !self.dependencies.is_empty() {
             dependencies.add_unrecorded();
@@ -147,12 +143,12 @@ impl Writer {
         synced.map_err(|error| Error::cannot_write(&self.path, error))
     }
 
-    pub(in crate::engine) fn add_reduction(&mut self, reduction: &Reduction) -> Result<()> {
+    pub(crate) fn add_reduction(&mut self, reduction: &Reduction) -> Result<()> {
         let written = self.write(&Line::<()>::Reduced(reduction.clone().into()));
         written.map_err(|error| Error::cannot_write(&self.path, error))
     }
 
-    pub(in crate::engine) fn finish(mut self) -> Result<()> {
+    pub(crate) fn finish(mut self) -> Result<()> {
         let written = self.write(&Line::<()>::End(format!("{:016x}", self.checksum)));
         written.and_then(|()| self.file.sync_data()).map_err(|error| Error::cannot_write(&self.path, error))
     }

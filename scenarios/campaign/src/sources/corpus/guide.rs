@@ -5,8 +5,9 @@
 
 use super::folder::Corpus;
 use super::pool::Entry;
-use crate::engine::{Plan, Record, seed_of};
-use crate::sources::swarm::Dice;
+use crate::plan::{Plan, seed_of};
+use crate::record::Record;
+use crate::swarm::Dice;
 use broker_types::lean::LeanMap;
 use reports::reach::{Feature, Signal, Signals};
 use scenarios_file::{ClientKind, Scenario};

@@ -1,6 +1,8 @@
 use super::pool::{Entry, MAX_ENTRIES, Pool};
 use super::*;
-use crate::engine::{Named, Plan, Record, Source, in_parallel};
+use crate::engine::{Source, in_parallel};
+use crate::plan::{Named, Plan};
+use crate::record::Record;
 use broker_types::lean::LeanSet;
 use reports::reach::{Signal, Signals};
 use std::collections::BTreeMap;

@@ -13,7 +13,7 @@ pub use source::Hunt;
 
 use super::corpus::Guide;
 use crate::baseline::KnownFailures;
-use crate::engine::{Done, Ending, Record};
+use crate::record::{Done, Ending, Record};
 use scenarios_application::{AFTER_FAILURE, Finished, Goal, MAX_TIME_LIMIT};
 use scenarios_file::{Action, ClientKind, OUTSIDE_ACTIONS, Scenario, SimDuration, Step};
 use scenarios_runner::phases::Options;

@@ -5,7 +5,8 @@
 
 use super::source::FaultyRuns;
 use super::{Attempt, Hunter};
-use crate::engine::{Failure, Keeping, Reduction, in_parallel, seed_of};
+use crate::engine::{Failure, Keeping, Reduction, in_parallel};
+use crate::plan::seed_of;
 use crate::shrink::disk_models;
 use broker_types::lean::LeanSet;
 use checker::Verdict;
@@ -187,8 +188,8 @@ impl Hunter {
             return vec!["That happened without any fault, once the input came over time.".to_owned()];
         }
         // Only a single command can run in real time.
-        let has_real_time = matches!(&failed.spec.clients, ClientSpec::Simulated(application) if application.system.is_none())
-            && failed.spec.scenario.cluster.software.apache.is_none();
+        let is_command = matches!(&failed.spec.clients, ClientSpec::Simulated(clients) if clients.system.is_none());
+        let has_real_time = is_command && failed.spec.scenario.cluster.software.apache.is_none();
         let advice = has_real_time.then_some("If the application needs an external service, add --real-time.");
         ["That happened without any fault, so none was injected."]
             .into_iter()
@@ -223,7 +224,8 @@ impl Hunter {
         once: bool,
     ) -> (Rate, Option<Attempt>) {
         let (hunter, steps, stop) = (self.clone(), steps.to_vec(), Arc::new(AtomicBool::new(self.is_over())));
-        let (mut rate, mut failing) = (Rate::default(), None);
+        let mut rate = Rate::default();
+        let mut failing = None;
         // In parallel, the machine's speed would choose the failing run.
         let jobs = if once && self.guests() > 0 { 1 } else { self.jobs };
         // The first run has the given seed. A second one of guests with that seed would be the same run.

@@ -5,7 +5,9 @@ use super::faults::schedule;
 use super::faults::services::System;
 use super::faults::timing::Subject;
 use super::{Attempt, DURATION, Hunter};
-use crate::engine::{Failure, Identity, Keeping, Record, Reduction, Source, VariantFile, seed_of};
+use crate::engine::{Failure, Keeping, Reduction, Source};
+use crate::plan::{Identity, seed_of};
+use crate::record::{Record, VariantFile};
 use crate::sources::corpus::Choice;
 use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
@@ -224,7 +226,8 @@ impl FaultyRuns {
     fn vary(&self, kept: Scenario, seed: u64) -> RunSpec {
         let lane @ Lane { hunter, .. } = self.lane_of(&kept);
         let Some(subject) = lane.subject() else { return lane.without_faults() };
-        let (mut steps, more) = (kept.steps, schedule::steps(seed, seed >> 32, subject));
+        let mut steps = kept.steps;
+        let more = schedule::steps(seed, seed >> 32, subject);
 
         let loses_pages = steps.iter().chain(&more).any(|step| matches!(step.action, Action::PowerLoss(_)));
         let has_room = steps.len() < hunter.base.scenario.steps.len() + MAX_VARIED_STEPS;
@@ -310,7 +313,7 @@ impl FaultyRuns {
         record.file = record.problem.is_some().then(|| VariantFile::of(spec));
         record.assumptions.extend(self.unsearched.clone());
         if hunter.guests() == 0 {
-            let text = "Races of threads and power losses of the application were not searched; only a simulated hunt does that.";
+            let text = "Races of threads and power losses of the application are not searched in real time.";
             record.assumptions.push(NotSearched.minor(text.to_owned()));
         }
         record.drawn_faults = Some(spec.scenario.steps.len());

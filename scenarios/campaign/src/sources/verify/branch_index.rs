@@ -1,14 +1,14 @@
 //! Which branches of Apache Kafka each scenario of the set reaches. It only orders runs, so a stale index cannot change
 //! what one finds.
 
-use crate::engine::Record;
+use crate::record::Record;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::PathBuf;
 
 /// The scenarios of the set, in the order for a build without a patch.
-pub(super) fn names() -> impl Iterator<Item = &'static str> {
+pub(crate) fn names() -> impl Iterator<Item = &'static str> {
     include_str!("../../../../catalog/release/kafka.txt").lines()
 }
 
@@ -64,7 +64,7 @@ impl Index {
         Ok(super::cache_folder("indexes", &place.to_string_lossy())?.join("index.json"))
     }
 
-    pub(super) fn shipped() -> Self {
+    pub(crate) fn shipped() -> Self {
         Index::decode(SHIPPED).expect("a test reads it")
     }
 
@@ -79,7 +79,7 @@ impl Index {
         baseline != SHIPPED_VERSION && !Index::cached(baseline).is_complete()
     }
 
-    pub(super) fn is_complete(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         names().all(|name| self.position(name).is_some())
     }
 
@@ -91,7 +91,7 @@ impl Index {
     ///
     /// # Errors
     /// The cache cannot be written.
-    pub(super) fn save(&self, baseline: &str) -> std::io::Result<PathBuf> {
+    pub(crate) fn save(&self, baseline: &str) -> std::io::Result<PathBuf> {
         let path = Index::path(baseline)?;
         let file = tempfile::NamedTempFile::new_in(path.with_file_name(""))?;
         std::fs::write(&file, self.encode()? + "\n")?;
@@ -99,7 +99,7 @@ impl Index {
         Ok(path)
     }
 
-    pub(super) fn add(&mut self, record: &Record) {
+    pub(crate) fn add(&mut self, record: &Record) {
         if self.position(&record.scenario).is_none() && self.scenarios.len() < u128::BITS as usize {
             self.scenarios.push(Entry { name: record.scenario.clone(), ..Entry::default() });
         }
@@ -110,7 +110,7 @@ impl Index {
     }
 
     /// The scenarios that reach some of these weighted branches. Those with the rarest ones come first.
-    pub(super) fn ranked(&self, branches: &[(u32, u32)]) -> Vec<&str> {
+    pub(crate) fn ranked(&self, branches: &[(u32, u32)]) -> Vec<&str> {
         let worth = |position: usize, (hash, weight): &(u32, u32)| {
             let scenarios = self.branches.get(hash).filter(|scenarios| *scenarios >> position & 1 == 1)?;
             Some((u64::from(*weight) << 20) / u64::from(scenarios.count_ones()).pow(2))

@@ -1,11 +1,11 @@
 //! The runs of a verification on Apache Kafka. The scenarios that reach a patch come first, and get the most runs.
 
 use super::branch_index::{Index, names};
-use crate::engine::Named;
+use crate::plan::Named;
 use scenarios_file::Software;
 
 /// This many scenarios that reach a patch get four runs each, one of them with crashes at the changed lines.
-pub(super) const DIRECTED: usize = 6;
+pub(crate) const DIRECTED: usize = 6;
 /// The `changed-line` events at which those runs crash a node. A rare line has only early events, and a hot line has a
 /// few in each second.
 pub(crate) const CRASHES: [[u32; 2]; DIRECTED] = [[1, 12], [2, 24], [3, 18], [1, 6], [4, 32], [2, 9]];
@@ -20,15 +20,15 @@ pub fn kafka_scenarios(software: &Software) -> Vec<Named> {
 }
 
 #[derive(Default)]
-pub(super) struct Order {
+pub(crate) struct Order {
     /// Each scenario, with the events of its crashes.
     runs: Vec<(String, &'static [u32])>,
     /// The number of scenarios that this Kafka cannot run.
-    pub(super) left_out: usize,
+    pub(crate) left_out: usize,
 }
 
 impl Order {
-    pub(super) fn new(software: &Software, index: &Index) -> Self {
+    pub(crate) fn new(software: &Software, index: &Index) -> Self {
         let scenarios = kafka_scenarios(software);
         let agent = software.apache.as_ref().and_then(|kafka| kafka.agent.as_ref());
         let ranked = index.ranked(agent.map_or(&[], |agent| &agent.near_changes));
@@ -47,11 +47,11 @@ impl Order {
         Order { runs: runs.concat(), left_out: 0 }
     }
 
-    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.runs.iter().map(|(name, _)| name.as_str())
     }
 
-    pub(super) fn crashes(&self, k: u64) -> &[u32] {
+    pub(crate) fn crashes(&self, k: u64) -> &[u32] {
         usize::try_from(k).ok().and_then(|k| self.runs.get(k)).map_or(&[], |(_, events)| events)
     }
 }

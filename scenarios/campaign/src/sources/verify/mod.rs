@@ -1,18 +1,14 @@
 //! `trial verify`: the release suite with fresh seeds, and one verdict.
 
 mod branch_index;
-mod demands;
 mod kafka;
 mod release_suite;
 mod removed_conditions;
-mod verdict;
 
 pub use branch_index::Index;
-pub use demands::Demands;
 pub(crate) use kafka::CRASHES;
 pub use kafka::kafka_scenarios;
 pub use release_suite::ReleaseSuite;
-pub(crate) use verdict::Parts;
 
 use std::path::PathBuf;
 

@@ -5,12 +5,13 @@
 //! faster machine gives the same answer. Deadlines are never extended. A run that finishes but is inconclusive is
 //! retried with up to three other seeds.
 
-use super::demands::{Demands, Part};
 use super::removed_conditions::RemovedConditions;
 use super::{Index, kafka};
-use crate::engine::{Identity, Named, Record, Source, interleaved, seed_of};
+use crate::engine::Source;
+use crate::plan::{Demands, Identity, Named, Part, interleaved, seed_of};
+use crate::record::Record;
 use crate::sources::corpus::Search;
-use crate::sources::swarm;
+use crate::swarm;
 use broker_types::planted::Bug;
 use scenarios_application::Finished;
 use scenarios_file::{CatalogEntry, Software, kept_names};

@@ -1,16 +1,16 @@
 //! The conditions that a patch has removed. The patched build has no sides of them to watch, so the baseline shows
 //! whether the scenarios bring about the states that they guarded.
 
-use crate::engine::Record;
+use crate::record::Record;
 use reports::changes::Place;
 use scenarios_file::{Agent, Software};
 use scenarios_spec::RunSpec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
-pub(super) struct RemovedConditions {
+pub(crate) struct RemovedConditions {
     baseline: Software,
-    pub(super) places: Vec<Place>,
+    pub(crate) places: Vec<Place>,
     /// For the number of each side on the baseline, its number in the records of the patched build.
     numbers: BTreeMap<usize, usize>,
     taken: Mutex<BTreeSet<usize>>,
@@ -32,7 +32,7 @@ fn numbers(tested: &Agent, baseline: &Agent) -> BTreeMap<usize, usize> {
 
 impl RemovedConditions {
     /// `None` if the patch removes no condition, or if the baseline cannot watch them all.
-    pub(super) fn new(tested: &Software, baseline: &Software) -> Option<Self> {
+    pub(crate) fn new(tested: &Software, baseline: &Software) -> Option<Self> {
         let own = agent_of(tested)?;
         let numbers = numbers(own, agent_of(baseline)?);
         let places: Vec<Place> = own.removed_places.iter().map(|(_, place)| place.clone()).collect();
@@ -41,14 +41,14 @@ impl RemovedConditions {
     }
 
     /// Returns this run for the baseline, or `None` if all removed conditions have already gone both ways.
-    pub(super) fn run_for(&self, spec: &RunSpec) -> Option<RunSpec> {
+    pub(crate) fn run_for(&self, spec: &RunSpec) -> Option<RunSpec> {
         let is_open = self.taken.lock().unwrap_or_else(PoisonError::into_inner).len() < self.places.len();
         let mut twin = spec.clone();
         twin.scenario.cluster.software = self.baseline.clone();
         (is_open && scenarios_spec::refusals(&self.baseline, &spec.scenario).is_empty()).then_some(twin)
     }
 
-    pub(super) fn add(&self, record: &mut Record, on_baseline: &Record) {
+    pub(crate) fn add(&self, record: &mut Record, on_baseline: &Record) {
         let taken = || on_baseline.executed.iter().filter_map(|number| self.numbers.get(number));
         record.executed.extend(taken());
         self.taken.lock().unwrap_or_else(PoisonError::into_inner).extend(taken());

@@ -3,14 +3,14 @@
 use crate::arguments::values::parse_limit;
 use crate::arguments::{CampaignArgs, Common, SettingArgs, SimulationArgs};
 use crate::inputs::real_time_application::Prepared;
-use crate::inputs::real_time_application::healthy;
 use crate::inputs::selection::selected_bug;
 use crate::inputs::settings::Settings;
 use crate::inputs::{corpus, known_failures, real_time_application, simulated_application};
 use checker::Requirements;
 use clap::Args;
 use scenarios_application::real_time::{Command, Destination, Service};
-use scenarios_campaign::engine::{Campaign, Named, Plan, out_folder, watch_signals};
+use scenarios_campaign::engine::{Campaign, out_folder, watch_signals};
+use scenarios_campaign::plan::{Named, Plan};
 use scenarios_campaign::sources::corpus::{Corpus, Guide};
 use scenarios_campaign::sources::hunt::{Hunt, Hunter};
 use scenarios_file::Scenario;
@@ -170,7 +170,7 @@ fn simulated(args: &HuntArgs, common: &Common) -> Result<(Scenario, ClientSpec)>
     let mut application = simulated_application::read(&args.simulation)?;
     let mut scenario = match &args.scenario {
         Some(named) => simulated_application::load(named, &application, common)?.scenario,
-        None => Scenario { name: "hunt".to_owned(), ..healthy() },
+        None => Scenario { name: "hunt".to_owned(), ..real_time_application::healthy() },
     };
     let named = args.scenario.as_deref().unwrap_or("hunt");
     simulated_application::adapt(&mut scenario, named, &application, common)?;

@@ -1,15 +1,16 @@
 //! `trial mutants`.
 
+use crate::arguments::jobs::jobs_for;
 use crate::arguments::values::{parse_limit, parse_seed, parse_shard};
 use crate::arguments::{BrokerArgs, Common, Format, Progress, SettingArgs};
-use crate::inputs::jobs::jobs_for;
 use crate::inputs::selection::load_scenario;
 use crate::inputs::settings::Settings;
 use clap::Args;
 use reports::text::counted;
 use scenarios_apache::{Apache, Mutant};
-use scenarios_campaign::engine::{Named, in_parallel, interruption, watch_signals};
+use scenarios_campaign::engine::{in_parallel, interruption, watch_signals};
 use scenarios_campaign::mutants::{Campaign, Report, Selection, Store};
+use scenarios_campaign::plan::Named;
 use scenarios_file::NO_MUTANT;
 use scenarios_program::{Error, Result};
 use scenarios_runner::bench::real_time;

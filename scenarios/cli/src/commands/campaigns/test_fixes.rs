@@ -1,12 +1,13 @@
 //! `trial explain RUN --cures`.
 
+use crate::arguments::jobs::jobs_for;
 use crate::arguments::values::parse_shard;
 use crate::arguments::{CiArgs, Common, RetypedArgs};
-use crate::inputs::jobs::jobs_for;
 use crate::inputs::run_folder::Recorded;
 use checker::Requirements;
 use clap::Args;
-use scenarios_campaign::engine::{Campaign, CampaignOptions, Plan};
+use scenarios_campaign::engine::{Campaign, CampaignOptions};
+use scenarios_campaign::plan::Plan;
 use scenarios_campaign::sources::Fixes;
 use scenarios_program::{Error, Result};
 use scenarios_runner::phases::Options;
@@ -46,7 +47,7 @@ pub(crate) fn test_fixes(folder: &Path, args: &TestFixesArgs, common: &Common) -
     let mut recorded = Recorded::load(folder)?;
     if recorded.seed_and_bug().is_none() {
         return Err(Error::usage(
-            "this run had clients in real time, which no seed repeats; run them with `run`, or `hunt` without --real-time",
+            "this run had clients in real time, which no seed repeats; simulate them with `run` or `hunt`",
         ));
     }
     let command = ("explain --cures", folder);

@@ -1,9 +1,8 @@
 //! `trial run`.
 
-use crate::arguments::values::parse_log_filter;
-use crate::arguments::values::{parse_seed, parse_time};
+use super::unmet_requirements::unproven;
+use crate::arguments::values::{parse_log_filter, parse_seed, parse_time};
 use crate::arguments::{Common, Format, Progress, SettingArgs, SimulationArgs};
-use crate::commands::learning::explain::unmet_requirements::unproven;
 use crate::inputs::selection::{load_scenario, selected_bug};
 use crate::inputs::settings::Settings;
 use crate::inputs::{run_folder, simulated_application};
@@ -12,12 +11,14 @@ use clap::Args;
 use reports::RunReport;
 use reports::text::{number, seconds};
 use scenarios_application::Finished;
-use scenarios_campaign::engine::{FixTest, publish_run};
-use scenarios_campaign::sources::swarm;
+use scenarios_campaign::engine::publish_run;
+use scenarios_campaign::record::FixTest;
+use scenarios_campaign::swarm;
 use scenarios_program::shell::{program, quote_path};
 use scenarios_program::{Error, Result};
 use scenarios_runner::phases::{Options, Phase, Status};
 use scenarios_spec::RunSpec;
+use scenarios_spec::folder::HISTORY;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -134,7 +135,7 @@ pub(crate) fn run(args: &RunArgs, common: &Common) -> Result<Requirements> {
 
     let options = Options {
         events: args.events.clone(),
-        history: (!args.no_files).then(|| out.join(crate::commands::tools::check::HISTORY)),
+        history: (!args.no_files).then(|| out.join(HISTORY)),
         guest_logs: has_guest_logs.then(|| out.clone()),
         log: args.log.clone().map(|filter| (filter, out.join("all.log"))),
         ..Options::default()

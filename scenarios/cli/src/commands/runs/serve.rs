@@ -1,8 +1,7 @@
 //! `trial serve`.
 
 use super::run::{new_folder, open_in_browser, publish, random_seed};
-use crate::arguments::values::parse_log_filter;
-use crate::arguments::values::parse_seed;
+use crate::arguments::values::{parse_log_filter, parse_seed};
 use crate::arguments::{ApplicationArgs, CheckLine, Common, Format, SettingArgs, UserParser};
 use crate::inputs::real_time_application::{Prepared, Request};
 use crate::inputs::run_folder;
@@ -14,6 +13,7 @@ use scenarios_application::MAX_TIME_LIMIT;
 use scenarios_application::real_time::{Addresses, Command, Destination};
 use scenarios_program::{Error, Result};
 use scenarios_runner::phases::Options;
+use scenarios_spec::folder::HISTORY;
 use scenarios_spec::{ClientSpec, RunSpec};
 use std::cell::RefCell;
 use std::ffi::OsString;
@@ -106,8 +106,7 @@ pub(crate) fn serve(args: &ServeArgs, common: &Common) -> Result<Requirements> {
     let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);
     let out = new_folder(args.out.as_deref(), &scenario.name, seed)?;
     let log = args.log.clone().map(|filter| (filter, out.join("all.log")));
-    let options =
-        Options { history: Some(out.join(crate::commands::tools::check::HISTORY)), log, ..Options::default() };
+    let options = Options { history: Some(out.join(HISTORY)), log, ..Options::default() };
     let prints_to = if common.format != Format::Text { Destination::Stderr } else { Destination::Own };
     (service.port, service.command) =
         (args.port, has_command.then(|| Command { words: args.command.clone(), prints_to }));

@@ -1,9 +1,9 @@
 //! `trial shrink`.
 
 use super::run::load_or_draw;
+use crate::arguments::jobs::jobs_for;
 use crate::arguments::values::parse_seed;
 use crate::arguments::{Common, Format, Progress, SettingArgs, SimulationArgs};
-use crate::inputs::jobs::jobs_for;
 use crate::inputs::run_folder::{Recorded, SCENARIO, folder_of};
 use crate::inputs::selection::selected_bug;
 use crate::inputs::settings::Settings;
@@ -100,7 +100,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<()> {
 /// Whether the argument is the folder of a run, and not a scenario.
 pub(crate) fn names_a_run(named: &str) -> bool {
     folder_of(named.as_ref()).is_dir()
-        && named != scenarios_campaign::sources::swarm::NAME
+        && named != scenarios_campaign::swarm::NAME
         && scenarios_file::find(named).is_none()
 }
 
@@ -141,7 +141,7 @@ fn failing_run(args: &ShrinkArgs, application: Option<&Application>, common: &Co
         None => load_or_draw(&args.scenario, args.seed, &settings, common.is_colored())?.scenario,
     };
     // Without a seed, the swarm has drawn a random one.
-    let own_seed = scenario.run.seed.filter(|_| args.scenario != scenarios_campaign::sources::swarm::NAME);
+    let own_seed = if args.scenario == scenarios_campaign::swarm::NAME { None } else { scenario.run.seed };
     let seed = args.seed.or(own_seed).ok_or_else(no_seed)?;
     settings.apply(&args.scenario, &mut scenario, None)?;
     Ok((scenario, seed))

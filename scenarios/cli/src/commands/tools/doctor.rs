@@ -1,17 +1,18 @@
 //! `trial doctor`.
 
+use crate::arguments::jobs::jobs;
 use crate::arguments::{Common, Format};
 use crate::commands::campaigns::explore::select;
-use crate::inputs::jobs::jobs;
 use checker::RequirementKind::Determinism;
 use checker::Requirements;
 use clap::Args;
 use reports::Fingerprint;
 use scenarios_application::Finished;
-use scenarios_campaign::engine::determinism::{
+use scenarios_campaign::engine::in_parallel;
+use scenarios_campaign::plan::{Named, seed_of};
+use scenarios_campaign::record::determinism::{
     Compared, OtherRun, first_difference, read_checkpoints, with_checkpoints,
 };
-use scenarios_campaign::engine::{Named, in_parallel, seed_of};
 use scenarios_program::Result;
 use scenarios_runner::phases::Options;
 use serde_json::json;

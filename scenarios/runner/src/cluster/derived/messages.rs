@@ -302,8 +302,11 @@ impl Deriver {
     fn records_acquired(&mut self, node: NodeId, response: &ShareFetchResponse) -> Option<()> {
         // Such a response does not name the partitions of its session.
         if response.throttle_time_ms > 0 && response.topics.is_empty() {
-            let led = self.replicas.iter().filter(|(key, one)| key.0 == node && matches!(one.role, Role::Leader(_)));
-            led.for_each(|(_, one)| self.note_sign(super::bug_symptoms::SHARE_FETCH_THROTTLED, node, one.partition));
+            let led =
+                self.replicas.iter().filter(|(key, replica)| key.0 == node && matches!(replica.role, Role::Leader(_)));
+            for (_, replica) in led {
+                self.note_sign(super::bug_symptoms::SHARE_FETCH_THROTTLED, node, replica.partition);
+            }
         }
 
         for topic in &response.topics {

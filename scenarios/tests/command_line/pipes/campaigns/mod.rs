@@ -65,7 +65,8 @@ fn assert_matches(value: &Value) {
 
 #[test]
 fn shards_in_any_order_and_with_retries_equal_the_whole_campaign() {
-    let (folder, explore) = (Folder::new(), "explore good.toml bad.toml --runs 4 --no-shrink");
+    let folder = Folder::new();
+    let explore = "explore good.toml bad.toml --runs 4 --no-shrink";
     for (shard, out, code) in [(0, "a", 10), (1, "b", 10), (2, "b", 0), (0, "retry", 10)] {
         folder.printed(&format!("{explore} --shard {shard}/3 --out {out}"), code);
     }
@@ -131,7 +132,9 @@ fn a_cut_or_foreign_shard_is_refused_in_one_sentence() {
 
 #[test]
 fn the_same_command_continues_a_cut_shard() {
-    let (folder, explore, file) = (Folder::new(), "explore good.toml --runs 3 --out a", "a/shard-0-of-1.jsonl");
+    let folder = Folder::new();
+    let explore = "explore good.toml --runs 3 --out a";
+    let file = "a/shard-0-of-1.jsonl";
     let whole = folder.json(explore, 0);
     let text = folder.read(file);
     folder.write(file, &text[..text.len() - 100]);

@@ -86,7 +86,8 @@ fn a_run_without_progress_is_ended_and_the_campaign_goes_on() {
 #[test]
 fn an_ended_job_keeps_its_finished_runs_and_leaves_no_worker() {
     for (name, code) in [("KILL", None), ("TERM", Some(143))] {
-        let (folder, explore) = (folder(), "explore good.toml long.toml long.toml --runs 3 --out a");
+        let folder = folder();
+        let explore = "explore good.toml long.toml long.toml --runs 3 --out a";
         let mut campaign = Running::start(&folder, explore);
         wait_for(|| (folder.read("a/shard-0-of-1.jsonl").matches('\n').count() >= 2).then_some(()));
         folder.refuses(explore, 2, "another process is writing");

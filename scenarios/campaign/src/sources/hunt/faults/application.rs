@@ -5,7 +5,7 @@ use super::durations::{
 };
 use super::timing::Moment::{Request, Response};
 use super::timing::{COMMITS, Draw, Episode, WORK, WRITES};
-use crate::sources::steps::{self, command_down, command_pause};
+use crate::steps::{self, command_down, command_pause};
 use broker_types::ErrorCode::{NotEnoughReplicas, NotLeaderOrFollower, RebalanceInProgress, UnknownServerError};
 use broker_wire::ApiKey::{self, *};
 use scenarios_file::{

@@ -3,9 +3,9 @@
 use super::application::kill;
 use super::durations::{FAILOVER, SHORT};
 use super::timing::{Draw, Episode, Moment, WORK, WRITES};
-use crate::sources::steps::{self, node_down, node_fault};
-use crate::sources::swarm::faults::transient;
-use crate::sources::swarm::stress::Aimed;
+use crate::steps::{self, node_down, node_fault};
+use crate::swarm::faults::transient;
+use crate::swarm::stress::Aimed;
 use broker_wire::ApiKey::EndTxn;
 use reports::text::{counted, list};
 use reports::{Assumption, AssumptionKind, Timeline};

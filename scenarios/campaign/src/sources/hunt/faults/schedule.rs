@@ -3,8 +3,8 @@
 use super::application::is_fatal;
 use super::durations::SHORT;
 use super::timing::{Draw, Episode, Moment, Subject, WORK};
-use crate::sources::swarm::Dice;
-use crate::sources::swarm::faults::transient;
+use crate::swarm::Dice;
+use crate::swarm::faults::transient;
 use broker_wire::ApiKey::{Fetch, Metadata};
 use scenarios_file::{
     Action, CommandDelays, NoArguments, NodeOnly, RollingRestart, SimDuration, Step, Target, Targets,
@@ -36,10 +36,7 @@ fn shapes(subject: &Subject) -> Episode {
         .shapes
         .iter()
         .map(|shape| {
-            crate::sources::steps::at(
-                SimDuration::default(),
-                Action::ShapeInput(scenarios_file::ShapeInput { by: *shape }),
-            )
+            crate::steps::at(SimDuration::default(), Action::ShapeInput(scenarios_file::ShapeInput { by: *shape }))
         })
         .collect()
 }
@@ -109,7 +106,7 @@ pub(crate) fn thread_delays(seed: u64, k: u64) -> Option<Step> {
     let mut fault = CommandDelays::new(None, None, None);
     fault.threads.delays = Some(SimDuration::from_millis(millis));
     fault.threads.one_in = Some(one_in);
-    (k % 2 == 1).then(|| crate::sources::steps::at(SimDuration::default(), Action::SlowCommand(fault)))
+    (k % 2 == 1).then(|| crate::steps::at(SimDuration::default(), Action::SlowCommand(fault)))
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! The faults of a system. They fire at the messages that its services sent to each other in a run without faults.
 
 use super::durations::{BEYOND_SESSION, DOWN, LONG_OUTAGE};
-use crate::sources::steps::{self, command_down, command_pause, node_fault};
-use crate::sources::swarm::Dice;
+use crate::steps::{self, command_down, command_pause, node_fault};
+use crate::swarm::Dice;
 use scenarios_application::Conversations;
 use scenarios_file::ConnectionEnd::{Close, Reset, Silence};
 use scenarios_file::MessagePoint::{End, Middle, Start};

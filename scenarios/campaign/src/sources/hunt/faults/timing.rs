@@ -2,8 +2,8 @@
 
 use super::durations::{BROKER_SESSION, LONGEST_TIMEOUT, SHORT};
 use super::services::System;
-use crate::sources::steps;
-use crate::sources::swarm::Dice;
+use crate::steps;
+use crate::swarm::Dice;
 use broker_types::ErrorCode;
 use broker_wire::ApiKey::{self, *};
 use scenarios_application::Profile;

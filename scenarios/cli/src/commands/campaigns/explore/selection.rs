@@ -6,8 +6,8 @@ use crate::inputs::selection::load_scenario;
 use crate::inputs::settings::Settings;
 use crate::inputs::{folders, simulated_application};
 use scenarios_application::simulated::Application;
-use scenarios_campaign::engine::{Named, interleaved};
-use scenarios_campaign::sources::swarm;
+use scenarios_campaign::plan::{Named, interleaved};
+use scenarios_campaign::swarm;
 use scenarios_file::Software;
 use scenarios_program::{Error, Result};
 use std::path::Path;
@@ -169,7 +169,10 @@ fn with_settings(
     let mut scenarios = runnable(scenarios, &settings.software, is_typed)?;
     for one in scenarios.iter_mut().filter(|one| one.is_swarm() && !settings.flags.is_empty()) {
         let why = "the swarm generates its own clients, topics and sizes; remove --set and --max-memory, and give the settings of brokers to --config";
-        let kept = settings.kept_by_swarm()?.filter(|_| args.max_memory.is_none()).ok_or_else(|| Error::usage(why))?;
+        let kept = match settings.kept_by_swarm()? {
+            Some(kept) if args.max_memory.is_none() => kept,
+            _ => return Err(Error::usage(why)),
+        };
         (one.scenario.cluster.config, one.flags) = (kept.clone(), settings.flags.clone());
         settings.describe(&mut one.scenario);
     }

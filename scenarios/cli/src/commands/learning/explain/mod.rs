@@ -1,7 +1,6 @@
 //! `trial explain`: what a check guarantees, the life of one record in a run, or the causes of its waits.
 
 mod terms;
-pub(crate) mod unmet_requirements;
 
 use crate::arguments::{Common, Format, RetypedArgs, TimelineLimit};
 use crate::commands::campaigns::test_fixes::{TestFixesArgs, test_fixes};
@@ -79,7 +78,7 @@ fn word_or_run(args: &ExplainArgs, common: &Common) -> Result<()> {
             Format::Json => {
                 outln!("{:#}", json!({ "mark": mark.name(), "meaning": mark.meaning(), "advice": mark.advice() }));
             }
-            _ => unmet_requirements::explain_mark(*mark),
+            _ => crate::commands::runs::unmet_requirements::explain_mark(*mark),
         }
         return Ok(());
     }
@@ -152,11 +151,15 @@ fn record(folder: &Path, args: &ExplainArgs, common: &Common) -> Result<()> {
     let report = stored_report::load(folder, args.limit)?;
     if record.is_none() {
         let recorded = Recorded::load(folder)?;
-        let missing = unmet_requirements::unproven(recorded.scenario(), recorded.text(), &report);
+        let missing =
+            crate::commands::runs::unmet_requirements::unproven(recorded.scenario(), recorded.text(), &report);
         if !missing.is_empty() {
             match common.format {
-                Format::Json => outln!("{:#}", json!({ "unproven": unmet_requirements::json(&recorded, &missing) })),
-                _ => unmet_requirements::print(&recorded, &missing),
+                Format::Json => outln!(
+                    "{:#}",
+                    json!({ "unproven": crate::commands::runs::unmet_requirements::json(&recorded, &missing) })
+                ),
+                _ => crate::commands::runs::unmet_requirements::print(&recorded, &missing),
             }
             return Ok(());
         }

@@ -1,6 +1,6 @@
 //! The words that `trial explain` knows besides checks and marks. Each comes from the table that defines it.
 
-use crate::arguments::Cli;
+use crate::commands::Cli;
 use broker_types::{ErrorCode, Mark};
 use checker::Reason;
 use clap::CommandFactory;
@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn each_command_and_the_usual_words_of_incidents_have_a_meaning() {
-        let cli = crate::arguments::Cli::command();
+        let cli = crate::commands::Cli::command();
         let commands = cli.get_subcommands().filter(|command| !command.is_hide_set()).map(clap::Command::get_name);
         for command in commands {
             assert!(

@@ -4,21 +4,25 @@ mod runs;
 mod score;
 mod search;
 
+use crate::arguments::jobs::jobs;
+use crate::arguments::values::{parse_seed, parse_time};
 use crate::arguments::{Common, Format, Progress};
 use crate::error::Outcome;
-use crate::inputs::jobs::jobs;
 use crate::inputs::selection::{bug_named, selected_bug};
 use broker_types::planted::BUILT_IN;
 use checker::{CheckOutcome, Verdict};
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use reports::CheckLine;
 use reports::text::{counted, lines as wrapped};
-use scenarios_campaign::engine::{Done, Ending, InProcessCampaign, Named, Plan, Summary, campaign_json};
+use scenarios_campaign::engine::{InProcessCampaign, Summary, campaign_json};
+use scenarios_campaign::plan::{Named, Plan};
+use scenarios_campaign::record::{Done, Ending};
 use scenarios_program::Result;
 use scenarios_runner::phases::Options;
 use scenarios_runner::planted_bugs::{PLANTED_BUGS, PlantedBug};
 use serde_json::{Value, json};
 use std::io::Write;
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 #[derive(Subcommand, Debug, Clone)]
@@ -45,7 +49,33 @@ pub(crate) enum BugsCommand {
     /// Measures how many generated scenarios and CPU-seconds it takes to find each planted bug.
     ///
     /// Exits with 10 if a run fails with no bug enabled.
-    Score(score::ScoreArgs),
+    Score(ScoreArgs),
+}
+
+#[derive(Args, Debug, Clone)]
+pub(crate) struct ScoreArgs {
+    /// The ids of the bugs. Default: all.
+    #[arg(value_name = "ID")]
+    ids: Vec<String>,
+    /// The maximum number of runs for each bug.
+    #[arg(long, value_name = "N", default_value_t = 300)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+    runs: u64,
+    /// Uses the release suite of `trial verify` instead of generated scenarios.
+    #[arg(long, conflicts_with = "runs")]
+    verify: bool,
+    /// Leaves out the scenario that was written for each bug.
+    #[arg(long, requires = "verify")]
+    without_own: bool,
+    /// Starts no more runs after this time, such as `10m`.
+    #[arg(long, value_parser = parse_time)]
+    time: Option<std::time::Duration>,
+    /// The number from which the seeds of all runs are derived. Change it to test different seeds.
+    #[arg(long, value_parser = parse_seed, default_value = "0", env = "TRIAL_CAMPAIGN")]
+    campaign: u64,
+    /// The number of parallel runs. Default: the number of available cores.
+    #[arg(long, env = "TRIAL_JOBS")]
+    jobs: Option<NonZeroUsize>,
 }
 
 pub(crate) fn bugs(command: &BugsCommand, common: &Common) -> Result<Outcome> {

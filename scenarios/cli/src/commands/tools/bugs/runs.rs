@@ -1,9 +1,10 @@
 //! The runs in which `trial bugs score` looks for planted bugs.
 
-use super::score::ScoreArgs;
+use super::ScoreArgs;
 use super::search::Draw;
 use broker_types::planted::Bug;
-use scenarios_campaign::engine::{Named, Source, seed_of};
+use scenarios_campaign::engine::Source;
+use scenarios_campaign::plan::{Named, seed_of};
 use scenarios_campaign::sources::verify::ReleaseSuite;
 use scenarios_runner::planted_bugs::PlantedBug;
 use scenarios_spec::RunSpec;

@@ -1,48 +1,20 @@
 //! `trial bugs score`: how soon the swarm or `verify` finds each planted bug.
 
+use super::ScoreArgs;
 use super::runs::Runs;
 use super::search::{Outcome, Score, Scores};
-use crate::arguments::values::{parse_seed, parse_time};
+use crate::arguments::jobs::jobs;
 use crate::arguments::{Common, Format, Progress};
 use crate::error;
-use crate::inputs::jobs::jobs;
 use crate::inputs::selection::{bug_named, selected_bug};
 use broker_types::planted::Bug;
 use checker::Verdict;
-use clap::Args;
 use reports::text::counted;
 use scenarios_program::Result;
 use scenarios_runner::bench::real_time;
 use scenarios_runner::planted_bugs::PlantedBug;
 use serde_json::{Value, json};
 use std::io::Write;
-use std::num::NonZeroUsize;
-
-#[derive(Args, Debug, Clone)]
-pub(crate) struct ScoreArgs {
-    /// The ids of the bugs. Default: all.
-    #[arg(value_name = "ID")]
-    pub(crate) ids: Vec<String>,
-    /// The maximum number of runs for each bug.
-    #[arg(long, value_name = "N", default_value_t = 300)]
-    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
-    pub(crate) runs: u64,
-    /// Uses the release suite of `trial verify` instead of generated scenarios.
-    #[arg(long, conflicts_with = "runs")]
-    pub(crate) verify: bool,
-    /// Leaves out the scenario that was written for each bug.
-    #[arg(long, requires = "verify")]
-    pub(crate) without_own: bool,
-    /// Starts no more runs after this time, such as `10m`.
-    #[arg(long, value_parser = parse_time)]
-    pub(crate) time: Option<std::time::Duration>,
-    /// The number from which the seeds of all runs are derived. Change it to test different seeds.
-    #[arg(long, value_parser = parse_seed, default_value = "0", env = "TRIAL_CAMPAIGN")]
-    pub(crate) campaign: u64,
-    /// The number of parallel runs. Default: the number of available cores.
-    #[arg(long, env = "TRIAL_JOBS")]
-    pub(crate) jobs: Option<NonZeroUsize>,
-}
 
 /// The number of draws between two lines of progress.
 const PROGRESS_EVERY: u64 = 25;

@@ -7,7 +7,7 @@ use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::planted::Bug;
 use checker::Verdict;
 use scenarios_campaign::engine::{in_order, in_parallel};
-use scenarios_campaign::sources::swarm;
+use scenarios_campaign::swarm;
 use scenarios_file::Scenario;
 use scenarios_runner::phases::{Options, thread_cpu};
 use scenarios_spec::run;

@@ -8,7 +8,7 @@ use crate::commands::runs::run::random_seed;
 use crate::inputs::selection;
 use crate::inputs::settings::Settings;
 use clap::Subcommand;
-use scenarios_campaign::sources::swarm;
+use scenarios_campaign::swarm;
 use scenarios_file::ClientKind;
 use scenarios_program::{Error, Result};
 use std::io::Write;

@@ -1,0 +1,29 @@
+//! `--jobs`.
+
+use reports::text::counted;
+use scenarios_apache::{MAX_NODES, NODE_BYTES};
+use scenarios_campaign::swarm;
+use scenarios_file::Scenario;
+use std::num::NonZeroUsize;
+
+/// The requested number of jobs, or the number of cores that this process may use.
+pub(crate) fn jobs(requested: Option<NonZeroUsize>) -> usize {
+    requested.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get)
+}
+
+/// Like [`jobs`], but no more than have room in the free memory with their nodes of Apache Kafka.
+pub(crate) fn jobs_for<'a>(requested: Option<NonZeroUsize>, scenarios: impl Iterator<Item = &'a Scenario>) -> usize {
+    let nodes = |scenario: &Scenario| {
+        if scenario.name == swarm::NAME { MAX_NODES } else { scenario.cluster.node_ids().count() }
+    };
+    let jvms = scenarios.filter(|scenario| scenario.cluster.software.apache.is_some()).map(nodes).max().unwrap_or(0);
+    let wanted = jobs(requested);
+    let room = scenarios_apache::free_memory().and_then(|free| free.checked_div(jvms as u64 * NODE_BYTES));
+    let Some(room) = room else { return wanted };
+
+    let room = usize::try_from(room).unwrap_or(usize::MAX).max(1);
+    if room < wanted {
+        eprintln!("note: the free memory is enough for {} of Apache Kafka at a time", counted(room as u64, "run"));
+    }
+    room.min(wanted)
+}
