@@ -159,5 +159,5 @@ for (const [name, launch] of Object.entries(BROWSERS)) {
   }
   await browser.close()
 }
-console.log(`${BROWSERS.length * files.length - failed} passed, ${failed} failed`)
+console.log(`${Object.keys(BROWSERS).length * files.length - failed} passed, ${failed} failed`)
 process.exit(failed ? 1 : 0)
