@@ -1,8 +1,8 @@
 //! The running program: its version, its output, and the commands that start it again.
 
 pub mod cache;
-#[cfg(unix)]
 mod error;
+#[cfg(unix)]
 pub mod guard;
 pub mod output;
 pub mod secrets;
