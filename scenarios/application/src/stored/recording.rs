@@ -7,7 +7,7 @@ use super::old_formats;
 use crate::{Goal, Input};
 use serde::{Deserialize, Serialize};
 
-/// Its name in the folder of a run.
+/// The name of the recording in a run's folder.
 pub const RECORDING: &str = "outside.bin";
 
 /// The highest value of `--max-size`.

@@ -18,7 +18,7 @@ pub enum Ending {
 /// One finished run of a campaign.
 #[derive(Clone, Debug)]
 pub struct Done {
-    /// Its number in the campaign.
+    /// The number of the run in its campaign.
     pub k: u64,
     pub scenario: String,
     pub seed: u64,

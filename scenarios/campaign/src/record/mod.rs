@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Record {
-    /// Its number in the campaign.
+    /// The number of the run in its campaign.
     pub k: u64,
     pub scenario: String,
     pub seed: Seed,

@@ -28,7 +28,7 @@ type Files = BTreeSet<PathBuf>;
 struct Copies {
     /// The highest [`rank`].
     chosen: Rank,
-    /// Their different fingerprints, with the numbers of events.
+    /// The distinct fingerprints of the runs, each with its number of events.
     traces: Vec<(Fingerprint, u64)>,
 }
 

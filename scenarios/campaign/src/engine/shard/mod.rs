@@ -124,7 +124,7 @@ pub(crate) struct Reader {
     pub dependencies: Dependencies,
     /// The last one in those lines.
     pub ci_build_id: Option<String>,
-    /// Those that [`Reader::runs`] has passed.
+    /// The reductions that [`Reader::runs`] has read so far.
     pub reductions: Vec<Reduction>,
     file: BufReader<File>,
     /// The length of the header and of the runs that were read.

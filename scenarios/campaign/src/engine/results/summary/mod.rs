@@ -40,7 +40,7 @@ pub struct Failure {
 /// One run that shows a failure.
 #[derive(Clone, Debug)]
 pub struct FailingRun {
-    /// Its number in the campaign.
+    /// The number of the run in its campaign.
     pub k: u64,
     pub scenario: String,
     pub seed: u64,
