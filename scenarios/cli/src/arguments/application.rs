@@ -168,7 +168,6 @@ pub(crate) enum InputFormat {
     /// A key, a tab and a value, or only a value.
     Text,
     /// An object with key, value, headers, topic, partition and timestamp, or the output of `kcat -J`.
-    #[value(alias = "kcat")]
     Json,
 }
 
