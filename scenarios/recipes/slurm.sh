@@ -6,7 +6,7 @@
 #   slurm.sh 8 results --hunt --time 20m --copies in:out --expect exactly-once -- python app.py
 #
 # All nodes must see DIR and the same `trial`. CPUS sets the cores of a shard; SBATCH_PARTITION, SBATCH_TIMELIMIT and Slurm's other
-# variables apply. A requeued job continues its shard, and so does a second call of this script. A hunt begins its shard again.
+# variables apply. A requeued job continues an unfinished shard, and so does a second call of this script.
 set -euo pipefail
 
 usage='usage: slurm.sh SHARDS DIR [--hunt] [ARGUMENTS OF trial explore OR trial hunt]'

@@ -16,13 +16,17 @@ use broker_types::OneLine;
 use clap::{CommandFactory, FromArgMatches};
 use commands::parsing::file_flags;
 use commands::parsing::file_flags::FileFlags;
+use scenarios_program::secrets;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
 /// Runs a command line. No other function prints an error, or chooses an exit code.
 #[must_use]
 pub fn main(mut words: Vec<OsString>, version: &'static str) -> ExitCode {
-    let result = match file_flags::insert(&mut words).map(|added| (parse(words, version), added)) {
+    let added = file_flags::insert(&mut words);
+    secrets::learn_command(&Vec::from_iter(words.iter().map(|word| word.to_string_lossy().into_owned())));
+
+    let result = match added.map(|added| (parse(words, version), added)) {
         Ok((Ok(cli), _)) => commands::execute(cli),
         Ok((Err(message), added)) => return ExitCode::from(print_usage(&message, added)),
         Err(error) => Err(error),
@@ -45,7 +49,12 @@ fn parse(words: Vec<OsString>, version: &'static str) -> Result<Cli, clap::Error
 
 /// Prints the help, the version, or a mistake in the command line. Returns the exit code.
 fn print_usage(message: &clap::Error, added: Option<FileFlags>) -> u8 {
-    let _ = message.print();
+    // Clap quotes the argument that it rejects.
+    if message.use_stderr() && secrets::known().are_in(message.to_string().as_bytes()) {
+        eprint!("{message}");
+    } else {
+        let _ = message.print();
+    }
     if !message.use_stderr() {
         return checker::exit::PASS;
     }

@@ -1,40 +1,53 @@
-//! The filter for secrets. It knows the variables of this process, those of a system's services, and the passwords of `--user`.
+//! The filter for secrets. It knows those in the variables of this process, and learns those in a user's files and
+//! commands.
 //!
 //! The output of a program loses each of them. Everything else that we print or write loses those that are *distinctive*, because a
 //! password such as `pass` or `orders` is also a word of our JSON or the name of a topic.
 
 mod forms;
+mod learning;
 mod names;
+mod references;
 
 pub use forms::{Password, has_private_key, passwords_in};
+pub use learning::{learn, learn_command, learn_declared, learn_file, learn_settings};
 
+use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{LazyLock, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{LazyLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 /// A shorter value would be found in ordinary words and numbers.
 const SHORTEST: usize = 4;
 const SHORTEST_DISTINCTIVE: usize = 6;
 /// From this length on, a value is distinctive whatever it consists of.
 const LONG: usize = 20;
-/// Stands for a part of a variable.
-const MASK: &str = "***";
+/// Stands for a secret that is not a whole variable.
+pub const MASK: &str = "***";
 
-#[derive(PartialEq, Eq)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Secret {
     spelling: String,
     replacement: String,
+    /// Where the user keeps the secret, as a phrase: `the variable DB_PASSWORD`.
+    origin: String,
     is_distinctive: bool,
 }
 
-/// The longest come first, so that a whole value gets its name before a part of it is masked.
-#[derive(Default)]
-pub struct Secrets(Vec<Secret>);
+/// The encoding of this type contains the secrets, so it is only for the pipe to a worker.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Secrets {
+    /// The longest come first, so that a whole value gets its name before a part of it is masked.
+    values: Vec<Secret>,
+    /// The files and folders that are declared as secrets.
+    files: BTreeSet<String>,
+}
 
 static KNOWN: LazyLock<RwLock<Secrets>> = LazyLock::new(|| {
     let mut all = Secrets::default();
     for (name, value) in std::env::vars_os() {
-        all.add(&name.to_string_lossy(), &value.to_string_lossy());
+        all.add_variable(&name.to_string_lossy(), &value.to_string_lossy());
     }
     all.into()
 });
@@ -43,9 +56,13 @@ pub fn known() -> RwLockReadGuard<'static, Secrets> {
     KNOWN.read().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Adds a variable that this process does not have itself.
-pub fn learn(name: &str, value: &str) {
-    KNOWN.write().unwrap_or_else(PoisonError::into_inner).add(name, value);
+fn known_mut() -> RwLockWriteGuard<'static, Secrets> {
+    KNOWN.write().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Gives a worker the secrets that its parent has learned.
+pub fn inherit(secrets: Secrets) {
+    *known_mut() = secrets;
 }
 
 pub fn is_secret(name: &str, value: &str) -> bool {
@@ -69,41 +86,25 @@ fn is_distinctive(value: &str) -> bool {
         || value.len() >= SHORTEST_DISTINCTIVE && !is_word && !value.split(['-', '_', '.']).all(is_plain)
 }
 
-/// As it is, and in JSON, in HTML and in the quotes of a shell.
-fn spellings(value: &str) -> [String; 5] {
-    let json = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n").replace('\t', r"\t");
-    let html = value.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;");
-    let shell = value.replace('\'', r"'\''");
-    [value.to_owned(), json(value), html, json(&shell), shell]
-}
-
 impl Secrets {
-    fn add(&mut self, name: &str, value: &str) {
-        if !is_secret(name, value) {
-            return;
-        }
-        let name = format!("${}", name.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_"));
-        // Output is filtered line by line.
-        let lines = value.lines().map(str::trim).filter(|line| line.len() >= LONG);
-        let parts = passwords_in(value).into_iter().map(|password| password.text).chain(lines).map(|part| (part, MASK));
-
-        for (text, replacement) in
-            [(value.trim(), name.as_str())].into_iter().chain(parts).filter(|(text, _)| text.len() >= SHORTEST)
-        {
-            for spelling in spellings(text) {
-                if self.0.iter().all(|known| known.spelling != spelling) {
-                    let index = self.0.partition_point(|known| known.spelling.len() >= spelling.len());
-                    self.0.insert(
-                        index,
-                        Secret { spelling, replacement: replacement.to_owned(), is_distinctive: is_distinctive(text) },
-                    );
-                }
-            }
+    fn insert(&mut self, secret: Secret) {
+        if !self.values.iter().any(|known| known.spelling == secret.spelling && known.origin == secret.origin) {
+            let index = self.values.partition_point(|known| known.spelling.len() >= secret.spelling.len());
+            self.values.insert(index, secret);
         }
     }
 
+    fn distinctive(&self) -> impl Iterator<Item = &Secret> {
+        self.values.iter().filter(|secret| secret.is_distinctive)
+    }
+
     pub fn has_distinctive(&self) -> bool {
-        self.0.iter().any(|secret| secret.is_distinctive)
+        self.distinctive().next().is_some()
+    }
+
+    /// Whether a user's file declares this file as a secret.
+    pub fn has_file(&self, path: &Path) -> bool {
+        self.files.iter().any(|declared| path.starts_with(declared))
     }
 
     /// For what a user's program has written. Borrows the text if it has no secret.
@@ -116,14 +117,39 @@ impl Secrets {
         self.replace(text, |secret| secret.is_distinctive)
     }
 
-    /// Whether a file that must stay as it is has a distinctive secret.
+    /// Like [`Secrets::hide`], but skips each secret without which the text is not `valid`.
+    pub fn hide_where_valid(&self, text: &str, is_valid: impl Fn(&str) -> bool) -> String {
+        self.distinctive().fold(text.to_owned(), |text, secret| {
+            let hidden = text.replace(&secret.spelling, &secret.replacement);
+            if hidden != text && is_valid(&hidden) { hidden } else { text }
+        })
+    }
+
+    /// Filters a user's command. An ordinary word is redacted only where it is a whole argument or a whole value.
+    pub fn hide_in_command(&self, command: &str) -> String {
+        let mut text = self.hide(command).into_owned();
+        for Secret { spelling, replacement, .. } in self.values.iter().filter(|secret| !secret.is_distinctive) {
+            let is_whole = |at: &usize| {
+                let after = &text[at + spelling.len()..];
+                text[..*at].chars().next_back().is_none_or(|last| " =:'\"".contains(last))
+                    && after.chars().next().is_none_or(|next| " @;&,'\"".contains(next))
+            };
+            let places: Vec<usize> = text.match_indices(spelling).map(|(at, _)| at).filter(is_whole).collect();
+            for at in places.into_iter().rev() {
+                text.replace_range(at..at + spelling.len(), replacement);
+            }
+        }
+        text
+    }
+
+    /// Whether a file contains a distinctive secret.
     pub fn are_in(&self, bytes: &[u8]) -> bool {
         self.has_distinctive() && matches!(self.hide(&String::from_utf8_lossy(bytes)), Cow::Owned(_))
     }
 
     fn replace<'a>(&self, text: &'a str, is_chosen: fn(&&Secret) -> bool) -> Cow<'a, str> {
         let mut text = Cow::Borrowed(text);
-        for Secret { spelling, replacement, .. } in self.0.iter().filter(is_chosen) {
+        for Secret { spelling, replacement, .. } in self.values.iter().filter(is_chosen) {
             if text.contains(spelling) {
                 text = text.replace(spelling, replacement).into();
             }
@@ -138,7 +164,7 @@ mod tests {
 
     fn secrets(name: &str, value: &str) -> Secrets {
         let mut all = Secrets::default();
-        all.add(name, value);
+        all.add_variable(name, value);
         all
     }
 
@@ -155,6 +181,21 @@ mod tests {
             ("ORIGIN", "ssh://git@host/a", "ssh://git@host/a", "ssh://git@host/a"),
         ] {
             assert_eq!(secrets(name, value).hide(text), hidden);
+        }
+    }
+
+    #[test]
+    fn a_command_loses_its_passwords_even_if_they_are_ordinary_words() {
+        for (command, hidden) in [
+            ("-Dsasl.password=MADE;UP81x", "-Dsasl.password=***"),
+            ("-Dsasl.password=abc", "-Dsasl.password=***"),
+            ("redis-server --requirepass orange orange.conf", "redis-server --requirepass *** orange.conf"),
+            ("psql postgres://postgres:postgres@db/shop", "psql postgres://postgres:***@db/shop"),
+            ("app --password $DB_PASSWORD --token-file token", "app --password $DB_PASSWORD --token-file token"),
+        ] {
+            let mut all = Secrets::default();
+            all.add_command(&[command.to_owned()]);
+            assert_eq!(all.hide_in_command(command), hidden);
         }
     }
 

@@ -4,6 +4,7 @@ use super::{ClientSpec, RunSpec};
 use scenarios_application::MAX_TIME_LIMIT;
 use scenarios_application::real_time::Service;
 use scenarios_file::SimDuration;
+use scenarios_program::secrets;
 use scenarios_program::shell::{program, quote, quote_path};
 
 /// The command line of the build that has planted bugs. `cargo museum` is short for this and `bugs`.
@@ -30,7 +31,9 @@ impl RunSpec {
             ClientSpec::Workloads | ClientSpec::Simulated(_) => {
                 ("run", format!(" --seed {}{}", reports::text::seed(self.seed), self.arguments_after_seed()))
             }
-            ClientSpec::RealTime(service) => ("serve", self.serve_arguments(service)),
+            ClientSpec::RealTime(service) => {
+                ("serve", secrets::known().hide_in_command(&self.serve_arguments(service)))
+            }
             ClientSpec::Recorded(_) => ("replay", String::new()),
         };
         (format!("{} {verb} ", if self.bug.is_some() { MUSEUM } else { program() }), after)

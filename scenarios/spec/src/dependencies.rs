@@ -24,10 +24,12 @@ impl ClientSpec {
         if let ClientSpec::Simulated(application) = self {
             let images = application.members.iter().filter_map(|member| member.image());
             let images = images.map(|(name, id)| (format!("image {name}").into(), id.into()));
-            dependencies.add_variables(&Vec::from_iter(application.environment.iter().cloned().chain(images)));
+            let variables = Vec::from_iter(application.environment.iter().cloned().chain(images));
+            dependencies.add_invocation(&variables, &application.given_words(), &folder);
         }
         if let ClientSpec::RealTime(service) = self {
             // Nothing records what a program reads in real time, so only the program itself is known.
+            dependencies.add_unrecorded();
             dependencies.add_program(service.command.iter().flat_map(|command| command.words.clone()), &folder);
             let of_check = service.check.iter().flat_map(|line| line.split_whitespace());
             dependencies.add_program(of_check.map(OsString::from), &folder);

@@ -18,11 +18,12 @@ pub(super) fn report(report: &mut RunReport) {
     }
     let text = serde_json::to_string(report).expect("a report has a form in JSON");
     let Cow::Owned(hidden) = secrets::known().hide(&text) else { return };
-    match serde_json::from_str(&hidden) {
-        Ok(hidden) => *report = RunReport { signals: std::mem::take(&mut report.signals), ..hidden },
-        Err(_) => {
-            eprintln!("warning: a secret is also a word of the report's format, so the files of this run keep it");
-        }
+    let parse = |text: &str| serde_json::from_str::<RunReport>(text).ok();
+    // A password that happens to be a word of the format must not keep the others in the report.
+    let hidden =
+        parse(&hidden).or_else(|| parse(&secrets::known().hide_where_valid(&text, |text| parse(text).is_some())));
+    if let Some(hidden) = hidden {
+        *report = RunReport { signals: std::mem::take(&mut report.signals), ..hidden };
     }
 }
 
@@ -41,22 +42,14 @@ pub(super) fn copy_log(from: &Path, to: &Path) -> io::Result<()> {
     to.flush()
 }
 
-/// Filters the files of a folder that were not made from its report. One that a replay needs is only named.
-pub(super) fn folder(folder: &Path, shown: &[&str], needed: &[&str]) -> io::Result<()> {
+/// Filters the files of a folder that were not made from its report.
+pub(super) fn folder(folder: &Path, names: &[&str]) -> io::Result<()> {
     if !secrets::known().has_distinctive() {
         return Ok(());
     }
-    for name in shown.iter().chain(needed) {
-        let path = folder.join(name);
+    for path in names.iter().map(|name| folder.join(name)) {
         let Some(bytes) = fs::read(&path).ok().filter(|bytes| secrets::known().are_in(bytes)) else { continue };
-        if needed.contains(name) {
-            eprintln!(
-                "warning: {} has a secret, which stays because a replay needs that file; do not publish it",
-                path.display()
-            );
-        } else {
-            fs::write(path, &*secrets::known().hide(&String::from_utf8_lossy(&bytes)))?;
-        }
+        fs::write(path, &*secrets::known().hide(&String::from_utf8_lossy(&bytes)))?;
     }
     Ok(())
 }

@@ -9,6 +9,7 @@ use reports::{Fingerprint, RunReport, Seed};
 use scenarios_application::simulated::COMMAND_OPTIONS;
 use scenarios_application::{Finished, RECORDING};
 use scenarios_host::machine::{MACHINE, Place, variables};
+use scenarios_program::secrets;
 use scenarios_runner::logs::{COMMAND_LOG, KAFKA_LOG};
 use sim::trace::Checkpoint;
 use std::fs::File;
@@ -64,7 +65,7 @@ impl RunSpec {
         let mut scenario = self.scenario.clone();
         scenario.run.duration.0 = scenario.run.duration.0.min(self.until.unwrap_or(std::time::Duration::MAX));
         std::fs::create_dir_all(out)?;
-        std::fs::write(out.join(SCENARIO), scenario.to_toml())
+        std::fs::write(out.join(SCENARIO), secrets::known().to_references(scenario.to_toml().into_bytes()))
     }
 
     /// Writes what its guests saw, if it had any.
@@ -78,7 +79,7 @@ impl RunSpec {
 
         let mut record = run.machine.record();
         (record.places, record.variables, record.kafka) = (places, variables, serde_json::to_value(kafka)?);
-        std::fs::write(out.join(MACHINE), serde_json::to_vec(&record)?)
+        std::fs::write(out.join(MACHINE), record.encode()?)
     }
 
     /// Writes the files of a run. From then on, the report of a run in real time names the command that replays them.
@@ -110,10 +111,8 @@ impl RunSpec {
             }
         }
 
-        // What shows it. The options of Apache Kafka can have a secret too.
-        if self.scenario.cluster.software.apache.is_some() {
-            filter::report(&mut run.report);
-        }
+        // What shows it.
+        filter::report(&mut run.report);
         let report = &run.report;
         std::fs::write(out.join(RESULTS), format!("{:#}\n", reports::run_json(report)))?;
         reports::stored::write(report, &mut File::create(out.join(TIMELINE))?)?;
@@ -123,7 +122,7 @@ impl RunSpec {
         if let Some(kafka) = &report.timeline.kafka {
             std::fs::write(out.join(KAFKA_LOG), kafka.text(|node| report.timeline.node_name(node)))?;
         }
-        filter::folder(out, &[HISTORY, "all.log"], &[SCENARIO, MACHINE, RECORDING, COMMAND_OPTIONS])?;
+        filter::folder(out, &[HISTORY, "all.log"])?;
         save_page(report, out)
     }
 }

@@ -119,7 +119,7 @@ impl RunSpec {
         let spec = with_reference.as_ref().unwrap_or(self);
         let mut finished = spec.grant_overtime(spec.run_as_it_is(options, ready)?, options)?;
         spec.confirm_limits(&mut finished.report, options)?;
-        if !matches!(self.clients, ClientSpec::Workloads) {
+        if !matches!(self.clients, ClientSpec::Workloads) || self.scenario.cluster.software.apache.is_some() {
             filter::report(&mut finished.report);
         }
         Ok(finished)

@@ -153,3 +153,23 @@ fn services_of_a_system_file_can_have_an_image_a_list_of_arguments_and_the_same_
     user.edit("shop.toml", "ROWS", &user.read("app.sh"));
     sees_with(&user, "run one.toml --seed 1 --system shop.toml --images shell.tar", &[], 0, &["rows 0123"]);
 }
+
+#[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
+fn the_secrets_of_a_compose_project_are_in_no_folder_or_bundle() {
+    let user = user();
+    let command = r#"[sh, -c, 'echo $$0 $$(cat /run/secrets/db); false', "${CACHE_PASSWORD}"]"#;
+    user.edit("shop.yaml", "[sh, /app.sh]", &format!("{command}\n    secrets: [db]"));
+    user.write("shop.yaml", &(user.read("shop.yaml") + "secrets: { db: { file: db.sh } }"));
+    user.write(".env", "CACHE_PASSWORD=MADEUP41x");
+    user.write("db.sh", "MADEUP43x\n");
+
+    assert!(!sees_with(&user, &run("--images shell.tar --out red"), &[], 10, &[]).contains("MADEUP"));
+    assert!(user.read("red/command.log").contains("$CACHE_PASSWORD ***"));
+    sees_with(&user, "pack red --out red/run.tar", &[], 0, &["/db.sh", "/.env"]);
+    assert_eq!(crate::secrets::leaks(&user.0.path().join("red")), [""; 0]);
+
+    let programs = format!("{PROGRAMS} --images shell.tar");
+    sees_with(&user, &format!("replay red {programs}"), &[], 10, &[]);
+    sees_with(&user, &format!("replay --bundle red/run.tar {programs}"), &[], 13, &["the bundle lacks", "/db.sh"]);
+}

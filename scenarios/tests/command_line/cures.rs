@@ -107,6 +107,7 @@ fn the_shards_of_a_test_of_fixes_resume_and_merge_into_its_whole_result() {
     user.sees(&shard(1), 0, &["Shard 1 of 2 has 4 runs"]);
     assert!(!user.sees("merge shards", 11, &["Shard 0 of 2 is missing"]).contains("HELPS"));
     user.sees(&shard(0), 0, &[]);
+    user.interrupt("shards/shard-0-of-2.jsonl");
     user.sees(&shard(0), 0, &["continues after 4 runs"]);
     assert_eq!((user.json("merge shards"), &whole["cures"][0]["helps"]), (whole.clone(), &true.into()));
 }

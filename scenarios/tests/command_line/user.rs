@@ -68,6 +68,12 @@ impl User {
         fs::read_to_string(self.0.path().join(file)).unwrap()
     }
 
+    /// Removes the last line of a shard, as if its job had been killed just before its end.
+    pub fn interrupt(&self, shard: &str) {
+        let text = self.read(shard);
+        fs::write(self.0.path().join(shard), &text[..text.rfind("{\"end\":").unwrap()]).unwrap();
+    }
+
     pub fn edit(&self, file: &str, old: &str, new: &str) {
         assert!(self.read(file).contains(old), "{file} lacks {old}");
         fs::write(self.0.path().join(file), self.read(file).replace(old, new)).unwrap();

@@ -63,6 +63,7 @@ pub fn serve(
     mut service: Service,
     ready: &dyn Fn(&Addresses),
 ) -> Result<Finished, String> {
+    crate::simulated::learn_env_file(".".as_ref());
     for user in &service.users {
         scenarios_program::secrets::learn("PASSWORD", &user.password);
     }

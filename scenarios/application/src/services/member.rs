@@ -82,6 +82,12 @@ impl Member {
         if count == 1 { vec![first] } else { (1..=count).map(numbered).collect() }
     }
 
+    /// The member's command, its setup and its health check.
+    pub(crate) fn commands(&self) -> impl Iterator<Item = &[String]> {
+        let health = self.health().map(|health| &health.test);
+        [&self.command].into_iter().chain(&self.setup).chain(health).map(Vec::as_slice)
+    }
+
     pub(crate) fn health(&self) -> Option<&super::container::Health> {
         self.container.as_ref()?.health.as_ref()
     }

@@ -62,7 +62,7 @@ impl CommandOptions {
     /// A replay does not need the line of the check, because the user types it again.
     #[must_use]
     pub fn without_secrets(&self) -> Self {
-        let check = self.check.as_ref().map(|line| secrets::known().hide(line).into_owned());
+        let check = self.check.as_ref().map(|line| secrets::known().hide_in_command(line));
         CommandOptions { check, ..self.clone() }
     }
 
@@ -82,7 +82,9 @@ impl CommandOptions {
                 .map(move |value| format!(" {flag}{}{}", if value.starts_with('-') { '=' } else { ' ' }, quote(value)))
         });
         let dashes = command.first().map(|_| " --".to_owned());
-        users.chain(programs).chain(dashes).chain(command.iter().map(|word| format!(" {}", quote(word)))).collect()
+        let words = command.iter().map(|word| format!(" {}", quote(word)));
+        let programs: String = programs.chain(dashes).chain(words).collect();
+        users.collect::<String>() + &secrets::known().hide_in_command(&programs)
     }
 
     /// The arguments of `trial run` for a shell, without defaults.
@@ -109,7 +111,7 @@ impl Application {
         self.options.flags() + &self.options.typed(&self.command)
     }
 
-    /// Tells the filter of this process about the variables of its programs, and about the passwords of its users.
+    /// Tells the filter of this process about the secrets in the variables and commands, and about those of the users.
     pub fn register_secrets(&self) {
         for (name, value) in &self.environment {
             secrets::learn(&name.to_string_lossy(), &value.to_string_lossy());
@@ -120,6 +122,16 @@ impl Application {
         for password in &self.passwords {
             secrets::learn("PASSWORD", password);
         }
+        self.members.iter().flat_map(Member::commands).for_each(secrets::learn_command);
+    }
+
+    /// The commands, variables and passwords that the user has given to the members, with their secrets.
+    pub fn given_words(&self) -> Vec<String> {
+        let of_member = |member: &Member| {
+            let variables = member.environment.iter().map(|(name, value)| format!("{name}={value}"));
+            Vec::from_iter(member.commands().flatten().cloned().chain(variables))
+        };
+        self.members.iter().flat_map(of_member).chain(self.passwords.iter().cloned()).collect()
     }
 
     pub(super) fn users(&self) -> Vec<TestUser> {

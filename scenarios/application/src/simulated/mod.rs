@@ -21,7 +21,7 @@ pub(crate) use crate::services::member::{READY_TIME, WARMING_UP, in_shell};
 pub use crate::stored::command_options::{COMMAND_OPTIONS, CommandOptions, ContainerFlags};
 use application::RUNS;
 pub use application::{Application, Compose};
-pub use compose::read_compose;
+pub use compose::{learn_env_file, read_compose};
 pub(crate) use environment::AGENT;
 pub use environment::read_disk;
 pub(crate) use images::beside;

@@ -4,6 +4,7 @@ use super::{Application, Member, Role, beside, in_shell};
 use broker_types::lean::LeanSet;
 use reports::guests::Inputs;
 use scenarios_host::machine::{Place, Places, Record, Text, variables};
+use scenarios_program::secrets;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -11,7 +12,7 @@ use std::path::PathBuf;
 fn described(member: &Member) -> (String, String) {
     let variables = member.environment.iter().flat_map(|(name, value)| [name, value]);
     let text = member.command.iter().chain(variables).map(String::as_str).collect::<Vec<_>>().join("\0");
-    let hidden = scenarios_program::secrets::known().hide(&text).into_owned();
+    let hidden = secrets::known().hide_all(&text).into_owned();
     (member.name.clone(), format!("{:04x}", xxhash_rust::xxh3::xxh3_64(hidden.as_bytes()) as u16))
 }
 
@@ -33,8 +34,8 @@ impl Application {
             .iter()
             .map(|(name, value)| (name.display().to_string(), variables::published_hash(name, value)));
         Inputs {
-            command: self.command.clone(),
-            check: self.options.check.clone(),
+            command: self.command.iter().map(|word| secrets::known().hide_in_command(word)).collect(),
+            check: self.options.check.as_ref().map(|line| secrets::known().hide_in_command(line)),
             folder: self.folder.to_string_lossy().into_owned(),
             environment: environment.collect(),
             files: read.iter().chain(&self.descriptions()).map(file).collect(),

@@ -80,8 +80,8 @@ impl CommandOptions {
     /// Why the bytes are not such a file.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
         let options = match FORMAT.unseal(bytes)? {
-            (version @ 1..=4, content) => Self::of_old_version(version, content),
-            (_, content) => envelope::split(content).map(|(options, data): (Self, GoalData)| CommandOptions {
+            (version @ 1..=4, content) => Self::of_old_version(version, &content),
+            (_, content) => envelope::split(&content).map(|(options, data): (Self, GoalData)| CommandOptions {
                 goal: data.restore(options.goal),
                 ..options
             }),

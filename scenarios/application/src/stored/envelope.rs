@@ -4,14 +4,16 @@
 //! is a header in JSON on one line, and then a body in the format of postcard.
 //!
 //! Settings go into the header. A missing key gets its default, so a new setting needs no new version. The body holds
-//! the records and requests, which can take gigabytes. Their bytes stay as they are, so a search for secrets finds
-//! them.
+//! the records and requests, which can take gigabytes. Their bytes stay as they are, except that a reference takes
+//! the place of each secret.
 
 use crate::input::last_values::Reference;
 use crate::{Details, Goal};
 use bytes::Bytes;
+use scenarios_program::secrets;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use xxhash_rust::xxh3::xxh3_64;
 
 pub(super) struct Format {
@@ -27,11 +29,11 @@ impl Format {
         let mut bytes = [self.magic, &[self.version]].concat();
         serde_json::to_writer(&mut bytes, header).expect("a header has no map with compound keys");
         bytes.push(b'\n');
-        with_checksum(postcard::to_extend(body, bytes).expect("a vector grows"))
+        with_checksum(secrets::known().to_references(postcard::to_extend(body, bytes).expect("a vector grows")))
     }
 
     /// Checks the magic line and the checksum, and returns the version and the content.
-    pub(super) fn unseal<'a>(&self, bytes: &'a [u8]) -> Result<(u8, &'a [u8]), String> {
+    pub(super) fn unseal<'a>(&self, bytes: &'a [u8]) -> Result<(u8, Cow<'a, [u8]>), String> {
         let after_magic = bytes.strip_prefix(self.magic).ok_or_else(|| format!("it is not {}", self.name))?;
         let version = *after_magic.first().ok_or_else(damaged)?;
         if !(1..=self.version).contains(&version) {
@@ -42,7 +44,8 @@ impl Format {
         if xxh3_64(sealed) != u64::from_le_bytes(*checksum) {
             return Err(damaged());
         }
-        Ok((version, sealed.get(self.magic.len() + 1..).ok_or_else(damaged)?))
+        let content = sealed.get(self.magic.len() + 1..).ok_or_else(damaged)?;
+        Ok((version, secrets::known().restore_or_fill(content)))
     }
 }
 

@@ -50,8 +50,8 @@ impl Recording {
     /// Why the bytes are not a recording.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
         let recording = match FORMAT.unseal(bytes)? {
-            (version @ 1..=5, content) => Self::of_old_version(version, content),
-            (_, content) => envelope::split(content).map(|(plan, (data, inputs, last_tick)): (ClientSetup, _)| {
+            (version @ 1..=5, content) => Self::of_old_version(version, &content),
+            (_, content) => envelope::split(&content).map(|(plan, (data, inputs, last_tick)): (ClientSetup, _)| {
                 let plan = ClientSetup { goal: GoalData::restore(data, plan.goal), ..plan };
                 Recording { plan, inputs, last_tick }
             }),

@@ -4,6 +4,8 @@
 //! results of the shards that were copied into its folder.
 
 use super::{Campaign, Control, Fate, Outcome};
+use scenarios_host::machine::publishable_hash;
+use scenarios_program::secrets;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
@@ -21,7 +23,7 @@ struct Header {
     build: String,
     kafka: String,
     campaign: String,
-    /// The hash of the scenarios.
+    /// The hash of the scenarios, of the version of Java, and of any password in the options of Apache Kafka.
     scenarios: String,
 }
 
@@ -49,12 +51,13 @@ impl Header {
     fn of(campaign: &Campaign) -> io::Result<Self> {
         let texts: String = campaign.scenarios.iter().map(|named| named.scenario.to_toml()).collect();
         let software = scenarios_file::Software { apache: Some(campaign.kafka.0.clone()), is_derived: true };
+        let kafka = software.identity();
         Ok(Header {
             schema: SCHEMA.to_owned(),
             build: scenarios_program::version::build()?,
-            kafka: software.identity(),
+            kafka: secrets::known().hide(&kafka).into_owned(),
             campaign: format!("{:016x}", campaign.campaign),
-            scenarios: format!("{:016x}", xxhash_rust::xxh3::xxh3_64(texts.as_bytes())),
+            scenarios: publishable_hash(&[&*texts, &kafka, &campaign.kafka.java_version].concat()),
         })
     }
 
@@ -64,7 +67,7 @@ impl Header {
             (&self.build, &other.build, "build of trial"),
             (&self.kafka, &other.kafka, "Apache Kafka"),
             (&self.campaign, &other.campaign, "--campaign"),
-            (&self.scenarios, &other.scenarios, "set of scenarios"),
+            (&self.scenarios, &other.scenarios, "set of scenarios or version of Java"),
         ];
         parts.into_iter().find(|(own, other, _)| own != other).map(|(.., what)| what)
     }
@@ -163,7 +166,7 @@ impl Store {
     }
 
     fn write(&mut self, value: &impl Serialize) -> io::Result<()> {
-        self.file.write_all((serde_json::to_string(value)? + "\n").as_bytes())
+        self.file.write_all(secrets::known().hide(&(serde_json::to_string(value)? + "\n")).as_bytes())
     }
 }
 

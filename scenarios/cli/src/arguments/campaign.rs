@@ -20,7 +20,7 @@ pub(crate) struct CampaignArgs {
     #[arg(long, env = "TRIAL_JOBS")]
     pub(crate) jobs: Option<NonZeroUsize>,
     /// The folder for result files, the HTML report and failed runs. Each result is saved when its run ends, for `trial
-    /// merge`; repeat the command to resume it. Default: target/trial/, with result files only for --shard.
+    /// merge`; repeat an interrupted command to resume it. Default: target/trial/, with result files only for --shard.
     #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
     pub(crate) out: Option<PathBuf>,
     /// Runs one part of the campaign, to split it across machines: `0/4` is the first of four shards. `auto` reads both

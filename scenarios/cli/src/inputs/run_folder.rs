@@ -11,14 +11,15 @@ use scenarios_application::{Finished, MAX_SIZE, RECORDING, Recording};
 use scenarios_campaign::record::determinism::{first_difference, read_checkpoints};
 use scenarios_file::{ClientKind, Loaded, Scenario, Software};
 use scenarios_host::machine::bundle::Bundle;
-use scenarios_host::machine::{MACHINE, Machine, Record};
-use scenarios_program::{Error, Result};
+use scenarios_host::machine::{MACHINE, Machine, Record, WITHHELD};
+use scenarios_program::{Error, Result, secrets};
 use scenarios_runner::phases::Options;
 use scenarios_spec::folder::CHECKPOINTS;
 use scenarios_spec::stored::{SPEC, StoredClients, StoredSpec};
 use scenarios_spec::{ClientSpec, RunSpec};
 use serde_json::Value;
 use sim::trace::Checkpoint;
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -69,6 +70,17 @@ impl<'a, P: AsRef<Path> + ?Sized> From<&'a P> for Folder<'a> {
 impl Folder<'_> {
     pub(crate) fn has(self, name: &str) -> bool {
         self.bundle.map_or_else(|| self.path.join(name).exists(), |bundle| bundle.file_of_run(name).is_ok())
+    }
+
+    /// The secrets that the files of the run refer to, and that this process does not know.
+    pub(crate) fn missing_secrets(self) -> Result<Vec<String>> {
+        let mut missing = BTreeSet::new();
+        for name in [SCENARIO, MACHINE, COMMAND_OPTIONS, RECORDING].into_iter().filter(|name| self.has(name)) {
+            let mut bytes = Vec::new();
+            open(self, name)?.take(2 * MAX_SIZE).read_to_end(&mut bytes).map_err(|error| invalid(self, name, error))?;
+            missing.extend(secrets::known().missing_for(&bytes));
+        }
+        Ok(missing.into_iter().collect())
     }
 }
 
@@ -229,6 +241,22 @@ impl Recorded {
         )
     }
 
+    /// The texts that stand for secrets in the recorded command line, such as `***` and `$DB_PASSWORD`.
+    fn redactions(&self) -> Option<String> {
+        let line = self.line_to_type(("replay", Path::new(".")));
+        let variables = self.inputs().into_iter().flat_map(|inputs| &inputs.environment);
+        let names = variables.filter(|(_, hash)| *hash == WITHHELD).map(|(name, _)| format!("${name}"));
+        let found: Vec<String> = names.chain([secrets::MASK.to_owned()]).filter(|text| line.contains(text)).collect();
+        (!found.is_empty()).then(|| reports::text::list(&found))
+    }
+
+    /// The error for a command that lacks something which only the user may supply.
+    pub(crate) fn ask_to_type(&self, why: &str, command: (&str, &Path)) -> Error {
+        let redactions = self.redactions().map(|texts| format!(" Type the secrets in the place of {texts}."));
+        let line = self.line_to_type(command);
+        Error::Usage(format!("{why}.{} Read this line before you run it:\n{line}", redactions.unwrap_or_default()))
+    }
+
     /// The arguments for the run's broker, with the Apache Kafka that the user has typed. `verb` is the command of `trial`.
     ///
     /// # Errors
@@ -242,7 +270,7 @@ impl Recorded {
             });
         }
         let why = "this run had Apache Kafka, which only runs if you name its version or its folder";
-        Err(Error::Usage(format!("{why}. Read this line before you run it:\n{}", self.line_to_type((verb, folder)))))
+        Err(self.ask_to_type(why, (verb, folder)))
     }
 
     /// Lets later runs use that broker.
@@ -300,8 +328,10 @@ impl Recorded {
         if self.has_forced_switch || later.has_forced_switch {
             causes.push(FORCED.to_owned());
         }
+        causes.extend(self.redactions().map(|texts| format!("the secrets in the place of {texts} may differ")));
         if causes.is_empty() {
-            let unknown = if options.users.is_empty() { "" } else { "; a password may have" };
+            let has_secrets = inputs.environment.values().chain(inputs.files.values()).any(|hash| hash == WITHHELD);
+            let unknown = if options.users.is_empty() && !has_secrets { "" } else { "; a password may have" };
             causes.push(format!(
                 "the command, its files, its variables and the CPU's features have not changed{unknown}"
             ));
@@ -357,8 +387,7 @@ impl Recorded {
                     .map(|()| Some(application));
             }
         };
-        let line = self.line_to_type((verb, folder));
-        Err(Error::Usage(format!("{why}. Read this line before you run it:\n{line}")))
+        Err(self.ask_to_type(why, (verb, folder)))
     }
 
     pub(crate) fn commit(&self) -> &str {

@@ -12,7 +12,7 @@ use std::io;
 use std::io::Read;
 use std::path::Path;
 
-const NOT_PACKED: &str = "the bundle lacks it; `pack` takes it only with --with-file";
+const NOT_PACKED: &str = "the bundle lacks this file; ask its sender to add it with `pack --with-file`";
 
 /// `recorded` is the file of a stored run.
 pub(crate) fn read(
@@ -69,7 +69,9 @@ fn of_compose(
         None => return Err("expected a regular file, because its paths count from its folder".to_owned()),
     };
     let read = |path: &Path| {
-        let file = files.content(path)?;
+        let is_left_out = packed.is_some_and(|(bundle, _)| bundle.left_out().contains(&path.display().to_string()));
+        let explained = |error: io::Error| if is_left_out { io::Error::new(error.kind(), NOT_PACKED) } else { error };
+        let file = files.content(path).map_err(explained)?;
         let mut bytes = Vec::new();
         // Others may share the position of that file.
         std::fs::File::open(sim_guest::path_of_open(&file))?.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes)?;

@@ -126,6 +126,7 @@ fn add_files(overrides: &mut Overrides, args: &SettingArgs, application: Option<
     for path in &args.config {
         let name = path.display().to_string();
         let bytes = read_file(path).map_err(|error| refuse(&name, &[error.to_string()], Error::InvalidFile))?;
+        scenarios_program::secrets::learn_settings("a file of --config", &String::from_utf8_lossy(&bytes));
         files.push((name, bytes));
     }
 

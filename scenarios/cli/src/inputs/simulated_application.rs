@@ -6,7 +6,9 @@ use super::selection::load_scenario_for;
 use crate::arguments::{Common, ProgramArgs, SimulationArgs};
 use broker_security::{TestListener, TestUser};
 use scenarios_application::Date;
-use scenarios_application::simulated::{Application, CommandOptions, Compose, ContainerFlags, Member, Role};
+use scenarios_application::simulated::{
+    Application, CommandOptions, Compose, ContainerFlags, Member, Role, learn_env_file,
+};
 use scenarios_file::{Action, ClientKind, Loaded, Scenario};
 use scenarios_host::machine::Machine;
 use scenarios_host::machine::bundle::Bundle;
@@ -90,7 +92,10 @@ pub(crate) fn with_options(
 
     let folder =
         std::env::current_dir().map_err(|error| Error::Machine(format!("cannot find the working folder: {error}")))?;
-    Ok(Application {
+    for folder in [Path::new(".")].into_iter().chain(programs.file().and_then(|file| Path::new(file).parent())) {
+        learn_env_file(folder);
+    }
+    let application = Application {
         command,
         members,
         compose,
@@ -103,7 +108,9 @@ pub(crate) fn with_options(
         passwords: users.iter().map(|user| user.password.clone()).collect(),
         options,
         signal: Arc::default(),
-    })
+    };
+    application.register_secrets();
+    Ok(application)
 }
 
 /// The variables of this process that guests get.

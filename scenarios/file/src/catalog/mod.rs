@@ -108,6 +108,9 @@ pub fn check_for(clients: ClientKind, path: &Path) -> Result<Loaded, Diagnostics
     let file = path.display().to_string();
     let text = open(path).and_then(|open| user_text::read_from(open, MAX_FILE_BYTES as u64));
     let text = text.map_err(|error| unreadable(&file, error))?;
+    // The scenario in the folder of a run refers to each secret that it has used as a name.
+    let text =
+        String::from_utf8_lossy(&scenarios_program::secrets::known().restore_or_fill(text.as_bytes())).into_owned();
     let scenario = parse_for(clients, &file, &text)?;
     check_supported_for(clients, &file, &text, &scenario)?;
     Ok(Loaded { scenario, file, text })

@@ -1,22 +1,27 @@
 //! Everything outside a scenario that the runs of an application have depended on, each with its version.
 //!
-//! Stored results describe an application only as long as these versions are current. Shards are published, so a version never identifies
-//! a secret: a file has the hash of [`Machine::published_files`], and the time of its last change covers what that short hash can miss.
+//! Stored results describe an application only as long as these versions are current. Shards are published, so the
+//! version of a secret is its [`slow_hash`]. Any other file has the short hash of [`Machine::published_files`], and
+//! the time of its last change covers what that hash can miss.
 
+use super::slow_hash::slow_hash;
 use super::{Machine, Text, WITHHELD, origin, variables};
 use serde::{Deserialize, Serialize};
 use sim_guest::{FileStatus, RealFiles};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::fmt;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 /// A job scheduler gives each attempt of a job other values of these variables.
 const OF_SCHEDULERS: &str = "SLURM_* SLURMD_* SBATCH_* SRUN_* HQ_* JOB_COMPLETION_INDEX KUBERNETES_* CI_* GITLAB_* BUILDKITE* GITHUB_* \
     RUNNER_* ACTIONS_* HOSTNAME TMPDIR";
-/// The machines of one campaign can have different versions of the operating system's files.
-const OF_SYSTEM: &str = "/bin /sbin /lib /lib32 /lib64 /etc /run /sys /usr/bin /usr/sbin /usr/lib /usr/lib32 /usr/lib64 /usr/libexec /usr/share";
+/// These variables describe the machine or the job of a shard, so they differ within one campaign.
+const VARIABLES_OF_MACHINE: &str = "HOME USER LOGNAME SHELL MAIL XDG_* ImageVersion CIRCLE_* JENKINS_* BUILD_NUMBER \
+    BUILD_ID BUILD_TAG BUILD_URL EXECUTOR_NUMBER NODE_NAME";
+/// These files describe the machine of a shard. The libraries in the linker's cache are compared themselves.
+const FILES_OF_MACHINE: &str = "/sys /run/systemd /etc/hosts /etc/hostname /etc/resolv.conf /etc/passwd /etc/group \
+    /etc/machine-id /etc/ld.so.cache";
 /// The file in the root of a virtualenv.
 const VIRTUALENV: &str = "pyvenv.cfg";
 /// The version of something that could not be recorded. Nothing has this version now.
@@ -37,7 +42,9 @@ pub enum Dependency {
     /// The names in a folder.
     Names(Text),
     Variable(Text),
-    /// What a run has read before it crashed, or beyond the limit of its record.
+    /// The commands and the variables together, with their secrets. Releases up to 0.6.0 did not record this.
+    Invocation,
+    /// What a run has read in real time, before it crashed, or beyond the limit of its record.
     Unrecorded,
 }
 
@@ -49,6 +56,7 @@ impl fmt::Display for Dependency {
             Dependency::Contents(path) | Dependency::Modified(path) | Dependency::Status(path) => path.fmt(f),
             Dependency::Names(path) => write!(f, "the list of files in {path}"),
             Dependency::Variable(name) => write!(f, "the variable {name}"),
+            Dependency::Invocation => f.write_str("a secret or the set of variables"),
             Dependency::Unrecorded => f.write_str("a file that an earlier run could not record"),
         }
     }
@@ -59,9 +67,22 @@ impl fmt::Display for Dependency {
 #[serde(transparent)]
 pub struct Dependencies(BTreeSet<(Dependency, String)>);
 
-fn is_of_scheduler(name: &OsStr) -> bool {
+fn is_listed(name: &OsStr, patterns: &str) -> bool {
     let name = name.to_string_lossy();
-    OF_SCHEDULERS.split(' ').any(|known| known.strip_suffix('*').map_or(name == known, |start| name.starts_with(start)))
+    patterns.split(' ').any(|known| known.strip_suffix('*').map_or(name == known, |start| name.starts_with(start)))
+}
+
+/// Replaces the path of the working folder, which differs between checkouts.
+fn in_any_checkout(text: &OsStr, working_folder: &Path) -> String {
+    let text = text.to_string_lossy();
+    if working_folder.parent().is_none() { text.into() } else { text.replace(&*working_folder.to_string_lossy(), ".") }
+}
+
+/// The part of a status that two checkouts share: the kind of the file, and the target of a link.
+fn kind_and_target(status: &str) -> (u32, &str) {
+    let (mode, rest) = status.split_once(' ').unwrap_or_default();
+    let kind = FileStatus { mode: u32::from_str_radix(mode, 8).unwrap_or_default(), ..FileStatus::default() }.kind();
+    (kind, if kind == FileStatus::LINK { rest } else { "" })
 }
 
 impl Dependencies {
@@ -96,16 +117,30 @@ impl Dependencies {
         self.add(Dependency::Unrecorded, UNKNOWN.to_owned());
     }
 
-    pub fn add_variables(&mut self, environment: &[(OsString, OsString)]) {
-        for (name, value) in environment.iter().filter(|(name, _)| !is_of_scheduler(name)) {
-            let version = format!("{} {}", variables::hash_without_passwords(name, value), value.len());
+    pub fn has_unrecorded(&self) -> bool {
+        self.0.iter().any(|(dependency, _)| *dependency == Dependency::Unrecorded)
+    }
+
+    /// Adds the variables of an application. `words` are its commands and all else that can contain a secret.
+    pub fn add_invocation(&mut self, environment: &[(OsString, OsString)], words: &[String], working_folder: &Path) {
+        let mut all: Vec<String> = words.iter().map(|word| in_any_checkout(word.as_ref(), working_folder)).collect();
+        for (name, value) in environment.iter().filter(|(name, _)| !is_listed(name, OF_SCHEDULERS)) {
+            let value = in_any_checkout(value, working_folder);
+            let version = format!("{} {}", variables::published_hash(name, value.as_ref()), value.len());
             self.add(Dependency::Variable(Text::of(name)), version);
+            if !is_listed(name, VARIABLES_OF_MACHINE) {
+                all.push(format!("{}={value}", name.display()));
+            }
         }
+
+        // One hash covers all secrets, so a guess has to be right about all of them at once.
+        self.add(Dependency::Invocation, slow_hash("invocation", all.join("\0").as_bytes()));
     }
 
     /// Adds each answer that `machine` has given about a real file. The identity of a campaign already covers the mounted files.
     pub fn add_files(&mut self, machine: &Machine, working_folder: &Path) {
         let files = machine.published_files();
+        let with_whole_hashes = machine.files();
         if files.is_cut {
             self.add_unrecorded();
         }
@@ -119,7 +154,9 @@ impl Dependencies {
         for path in files.statuses.keys() {
             let version = match files.status(path.path()) {
                 Some(Ok(status)) if status.kind() == FileStatus::FILE => format!("{:o} {}", status.mode, status.size),
-                Some(Ok(status)) => format!("{:o} {}", status.mode, status.target.display()),
+                Some(Ok(status)) => {
+                    format!("{:o} {}", status.mode, in_any_checkout(status.target.as_ref(), working_folder))
+                }
                 _ => "missing".to_owned(),
             };
             add(Dependency::Status, path, version);
@@ -129,12 +166,15 @@ impl Dependencies {
         }
         for (path, hash) in &files.contents {
             let (Ok(hash), Some(Ok(status))) = (hash, files.status(path.path())) else { continue };
-            add(Dependency::Contents, path, format!("{} {}", hash.as_deref().unwrap_or(UNKNOWN), status.size));
+            let hash = match (hash.as_deref(), with_whole_hashes.hash(path.path())) {
+                (Some(WITHHELD), Some(whole)) => {
+                    slow_hash(&path.path().file_name().unwrap_or_default().to_string_lossy(), whole.as_bytes())
+                }
+                (hash, _) => hash.unwrap_or(UNKNOWN).to_owned(),
+            };
+            add(Dependency::Contents, path, format!("{hash} {}", status.size));
             if !origin::is_installed(path.path()) {
-                // Reproducible builds fix the time of modification. Without a hash, only the time of the inode then shows a change.
-                let inode = if hash.as_deref() == Some(WITHHELD) { path.path().metadata().ok() } else { None };
-                let changed = inode.map(|inode| format!(" {}.{}", inode.ctime(), inode.ctime_nsec()));
-                add(Dependency::Modified, path, format!("{}{}", status.modified, changed.unwrap_or_default()));
+                add(Dependency::Modified, path, status.modified.to_string());
             }
         }
     }
@@ -161,15 +201,26 @@ impl Dependencies {
         let mut now = given.clone();
         now.add_files(&machine, working_folder);
 
-        let mut changed = self.0.difference(&now.0).chain(given.0.difference(&self.0));
-        changed.next().map(|(dependency, _)| dependency.clone())
+        // The least dependency has the most specific name.
+        let changed = self.0.difference(&now.0).chain(given.0.difference(&self.0));
+        changed.map(|(dependency, _)| dependency.clone()).min()
     }
 
     /// Whether all machines of one campaign must have the same version of a dependency.
     fn is_shared(&self, dependency: &Dependency) -> bool {
-        let Dependency::Contents(path) = dependency else { return *dependency == Dependency::Input };
-        let path = path.path();
-        !self.is_written_by_python_installer(path) && !OF_SYSTEM.split(' ').any(|root| path.starts_with(root))
+        match dependency {
+            Dependency::Input | Dependency::Invocation => true,
+            Dependency::Variable(name) => !is_listed(&name.0, VARIABLES_OF_MACHINE),
+            Dependency::Contents(path) | Dependency::Status(path) => {
+                let is_of_machine = FILES_OF_MACHINE.split(' ').any(|root| path.path().starts_with(root));
+                // Programs look for many optional files of the system. Those that they open are compared.
+                let is_looked_up_outside = matches!(dependency, Dependency::Status(_)) && path.path().is_absolute();
+                !is_of_machine && !is_looked_up_outside && !self.is_written_by_python_installer(path.path())
+            }
+            // A folder also lists the results of its own shard.
+            Dependency::Names(_) => false,
+            Dependency::WorkingFolder | Dependency::Modified(_) | Dependency::Unrecorded => false,
+        }
     }
 
     /// Such a file contains the time or the place of its installation. The sources are dependencies of their own.
@@ -182,16 +233,22 @@ impl Dependencies {
         let is_script = folder.ends_with("bin") && self.0.iter().any(|(dependency, _)| *dependency == settings);
         let is_of_package =
             has_extension(path, "pth") || has_extension(folder, "dist-info") || name.starts_with("__editable__");
-        has_extension(path, "pyc") || name == VIRTUALENV || is_script || is_of_package
+        has_extension(path, "pyc")
+            || name == super::python_caches::CACHE
+            || name == VIRTUALENV
+            || is_script
+            || is_of_package
     }
 
     /// The first dependency that shows that these runs did not all test the same application.
-    pub fn first_conflict(&self) -> Option<&Dependency> {
+    pub fn first_conflict<'a>(&'a self) -> Option<&'a Dependency> {
         let mut versions = BTreeMap::new();
-        let mut shared = self.0.iter().filter(|(dependency, _)| self.is_shared(dependency));
-        shared
-            .find(|(dependency, version)| versions.insert(dependency, version).is_some())
-            .map(|(dependency, _)| dependency)
+        let differs = |(dependency, version): &&'a (Dependency, String)| {
+            let is_status = matches!(dependency, Dependency::Status(_));
+            let compared = if is_status { kind_and_target(version) } else { (0, version.as_str()) };
+            *versions.entry(dependency).or_insert(compared) != compared && self.is_shared(dependency)
+        };
+        self.0.iter().find(differs).map(|(dependency, _)| dependency)
     }
 }
 
@@ -232,37 +289,48 @@ mod tests {
         }
     }
 
+    fn of_variables(variables: &[(&str, &str)]) -> Dependencies {
+        let environment = Vec::from_iter(variables.iter().map(|(name, value)| (name.into(), value.into())));
+        let mut given = Dependencies::default();
+        given.add_invocation(&environment, &[], Path::new("/"));
+        given
+    }
+
     #[test]
     fn a_new_variable_makes_results_stale_unless_a_scheduler_has_set_it() {
         for (name, is_stale) in [("MODE", true), ("SLURM_RESTART_COUNT", false)] {
-            let mut given = Dependencies::default();
-            given.add_variables(&[(name.into(), "1".into())]);
-            assert_eq!(Dependencies::default().first_change(&given, Path::new("/")).is_some(), is_stale);
+            assert_eq!(
+                of_variables(&[]).first_change(&of_variables(&[(name, "1")]), Path::new("/")).is_some(),
+                is_stale
+            );
         }
     }
 
     #[test]
-    fn a_secret_does_not_hide_a_change_beside_it() {
-        let with_url = |url: &str| {
-            let mut given = Dependencies::default();
-            given.add_variables(&[("DB_URL".into(), url.into())]);
-            given
-        };
-        assert_ne!(with_url("pg://u:sekrit@good/x"), with_url("pg://u:sekrit@bad1/x"));
-        assert_eq!(with_url("pg://u:sekrit@good/x"), with_url("pg://u:others@good/x"), "no hash covers the password");
+    fn a_changed_secret_of_the_same_length_is_a_change_and_a_conflict() {
+        let mut all = of_variables(&[("PARTITION_KEY", "user")]);
+        let other = of_variables(&[("PARTITION_KEY", "cart")]);
+        assert_eq!(all.first_change(&other, Path::new("/")), Some(Dependency::Invocation));
+        all.absorb(&other, 10);
+        assert_eq!(all.first_conflict(), Some(&Dependency::Invocation));
 
-        // The file keeps its size and its time of modification. The clock of inodes is coarse, so the write repeats until it has advanced.
-        let folder = checkout("");
-        let file = folder.path().join("app");
-        let write = |text: &str| {
-            std::fs::write(&file, text).unwrap();
-            std::fs::File::open(&file).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
-            file.metadata().map(|inode| (inode.ctime(), inode.ctime_nsec())).unwrap()
-        };
-        let first = write("password=MADEUP12\nmode=keep");
-        let stored = of_run(folder.path());
-        while write("password=MADEUP12\nmode=lose") == first {}
-        assert_eq!(stored.first_change(&Dependencies::default(), folder.path()).unwrap().to_string(), "app");
+        let mut all = of_run(checkout("password=MADEUP12\nmode=keep").path());
+        all.absorb(&of_run(checkout("password=MADEUP12\nmode=keep").path()), 10);
+        assert_eq!(all.first_conflict(), None);
+        all.absorb(&of_run(checkout("password=MADEUP12\nmode=lose").path()), 10);
+        assert_eq!(all.first_conflict().unwrap().to_string(), "app");
+    }
+
+    #[test]
+    fn a_file_that_only_one_checkout_has_is_a_conflict() {
+        let other = checkout("keep");
+        std::fs::write(other.path().join("optional"), "").unwrap();
+        let machine = Machine::default();
+        machine.status(&other.path().join("optional")).unwrap();
+
+        let mut all = of_run(checkout("keep").path());
+        all.add_files(&machine, other.path());
+        assert_eq!(all.first_conflict().unwrap().to_string(), "optional");
     }
 
     #[test]
@@ -277,6 +345,7 @@ mod tests {
         };
         let files = [".venv/pyvenv.cfg", ".venv/bin/gunicorn", ".venv/lib/site-packages/kafka.py", "bin/app"];
         assert_eq!(files.map(conflict), [false, false, true, true]);
+        assert_eq!(["/etc/hosts", "/usr/lib/librdkafka.so.1"].map(conflict), [false, true]);
     }
 
     #[test]

@@ -13,6 +13,7 @@ mod record;
 mod recorder;
 mod restored;
 pub mod secrets;
+mod slow_hash;
 pub mod variables;
 
 pub use cpu::Cpu;
@@ -23,3 +24,4 @@ pub use record::WITHHELD;
 pub use record::{Files, MACHINE, Place, Record};
 pub use recorder::{Inspectors, Machine};
 pub use restored::{Differences, Restored};
+pub use slow_hash::publishable_hash;

@@ -44,6 +44,21 @@ pub fn is_installed(path: &Path) -> bool {
         || path.ancestors().any(is_of_runtime)
 }
 
+static OF_PROGRAMS: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(concat!(
+        r"\.(pyc?|[cm]?[jt]s|rb|pl|pm|php|lua|exs?|beam|(ba|z)?sh|java|class|jar|war|groovy|dll|wasm)$|",
+        r"\.(deps|runtimeconfig)\.json$|",
+        r"/(package\.json|Gemfile(\.lock)?|META-INF/(MANIFEST\.MF|services/[^/]*))$"
+    ))
+    .expect("the pattern is valid")
+});
+
+/// Whether a file is code, or a manifest that a runtime needs to load code. Some file systems mark every file as
+/// executable, so its permissions do not count.
+pub fn is_program(path: &Path, bytes: &[u8]) -> bool {
+    bytes.starts_with(b"\x7fELF") || bytes.starts_with(b"#!") || OF_PROGRAMS.is_match(&path.to_string_lossy())
+}
+
 /// The names that git tracks in each folder.
 #[derive(Default)]
 pub struct Tracked(BTreeMap<PathBuf, BTreeSet<Vec<u8>>>);

@@ -1,6 +1,7 @@
 //! The file in which a run keeps what its guests saw of the machine. It has hashes of files, but not their contents.
 
 use super::{Cpu, Text};
+use scenarios_program::secrets;
 use serde::{Deserialize, Serialize};
 use sim_guest::FileStatus;
 use std::collections::BTreeMap;
@@ -14,7 +15,7 @@ const VERSION: u32 = 1;
 /// More than Linux lets a program start with.
 const MAX_VARIABLE_BYTES: usize = 6 << 20;
 
-/// Stands in place of the hash of a secret, against which a reader could test guesses. Only its size is compared.
+/// Stands in place of the hash of a secret, against which a reader could test guesses.
 pub const WITHHELD: &str = "withheld";
 /// Patterns miss some secrets. So a file that is not installed keeps only this many digits, which many guesses share.
 pub(crate) const SHORT_HASH: usize = 4;
@@ -158,6 +159,16 @@ impl Record {
         Record { version: VERSION, cpu: Cpu::local(), places, variables, kafka, mounts, files }
     }
 
+    /// The file, with references in the place of secrets. Only `pack --with-variable` stores a variable's secret.
+    ///
+    /// # Errors
+    /// A secret is a part of the file's syntax.
+    pub fn encode(&self) -> io::Result<Vec<u8>> {
+        let without_variables = serde_json::to_vec(&Record { variables: Variables::new(), ..self.clone() })?;
+        let filtered: Record = serde_json::from_slice(&secrets::known().to_references(without_variables))?;
+        Ok(serde_json::to_vec(&Record { variables: self.variables.clone(), ..filtered })?)
+    }
+
     /// # Errors
     /// Why the text is not such a file.
     pub fn decode(text: &str) -> Result<Self, String> {
@@ -170,7 +181,8 @@ impl Record {
             return Err(format!("it has version {version}, but this build reads version {VERSION}"));
         }
 
-        let record: Record = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        let bytes = secrets::known().restore(text.as_bytes());
+        let record: Record = serde_json::from_slice(&bytes).map_err(|error| error.to_string())?;
         validate(&record.variables)?;
         let mut paths = record.places.values().chain(record.files.contents.keys());
         match paths.find(|path| !is_plain(path.path())) {

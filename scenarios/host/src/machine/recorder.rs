@@ -1,9 +1,10 @@
 //! Answers the questions of guests about real files, and records the answers.
 
 use super::bundle::Bundle;
-use super::local::{Local, bytes_of, hash_of, lock};
+use super::local::{Local, MAX_HASHED_BYTES, bytes_of, hash_of, lock};
 use super::record::{SHORT_HASH, WITHHELD, number_of};
 use super::{Files, Record, Restored, Text, python_caches};
+use scenarios_program::secrets;
 use sim_guest::{FileStatus, Inspector, RealFiles};
 use std::ffi::OsString;
 use std::fs::File;
@@ -138,13 +139,18 @@ impl Machine {
         files.clone()
     }
 
+    fn may_have_secret(&self, path: &Path) -> bool {
+        let is_own = || self.local.mounted(path).is_none() && !super::origin::is_installed(path);
+        !self.is_bundle() && (secrets::known().has_file(path) || is_own())
+    }
+
     /// The same for a file that others may read. No hash in it identifies a secret.
     pub fn published_files(&self) -> Files {
         let mut files = self.files();
         for (path, hash) in &mut files.contents {
             let Ok(Some(hash)) = hash else { continue };
             let path = path.path();
-            if self.is_bundle() || self.local.mounted(path).is_some() || super::origin::is_installed(path) {
+            if !self.may_have_secret(path) {
                 continue;
             }
 
@@ -159,7 +165,18 @@ impl Machine {
 
     /// It has no places and no variables yet.
     pub fn record(&self) -> Record {
-        let files = self.published_files();
+        let mut files = self.published_files();
+
+        // `pack` may not know the secrets of this process, so large and binary files are searched here too.
+        if secrets::known().has_distinctive() {
+            let bytes = |path: &Path| bytes_of(&*self.source().content(path).ok()?, MAX_HASHED_BYTES);
+            let has_secret = |path: &&Path| {
+                self.may_have_secret(path) && bytes(path).is_some_and(|bytes| secrets::known().are_in(&bytes))
+            };
+            for path in Vec::from_iter(files.read().filter(has_secret).map(Path::to_owned)) {
+                files.withhold(&path);
+            }
+        }
         Record::new(files, lock(&self.local.mounts).clone())
     }
 }

@@ -12,6 +12,7 @@ struct Patterns {
     path: Regex,
     name: Regex,
     code: Regex,
+    compose: Regex,
     library: Regex,
 }
 
@@ -25,6 +26,7 @@ static PATTERNS: LazyLock<Patterns> = LazyLock::new(|| {
         )),
         name: pattern(r"(?i)/secrets?/[^/]*$|(secret|credential|password|token|api[_-]?key)s?([._-][^/]*)?$"),
         code: pattern(r"\.(pyc?|[cm]?js|ts|rb|java|class|jar|so|dll|beam)$"),
+        compose: pattern(r"/(docker-)?compose\.ya?ml$"),
         library: pattern(r"^/(usr/)?(lib|share)|^/etc/(java-|ssl/openssl)|/conf/security/|/(node_modules|gems)/"),
     }
 });
@@ -35,11 +37,16 @@ pub(crate) fn is_of_library(path: &Path) -> bool {
 
 /// Why a file is taken for a secret, as a phrase. It never quotes the file.
 pub fn suspicion(path: &Path, bytes: &[u8]) -> Option<&'static str> {
+    if secrets::known().has_file(path) {
+        return Some("it is declared as a secret");
+    }
+
     let (patterns, name) = (&*PATTERNS, path.to_string_lossy());
     // Libraries have passwords in their examples, and modules with names like `token`.
     let is_library = is_of_library(path);
     let is_code = patterns.code.is_match(&name) || bytes.starts_with(b"\x7fELF");
-    if patterns.path.is_match(&name) || !is_library && !is_code && patterns.name.is_match(&name) {
+    let has_name = !is_library && !is_code && patterns.name.is_match(&name) && !patterns.compose.is_match(&name);
+    if patterns.path.is_match(&name) || has_name {
         return Some("its name is that of a secret");
     }
 
@@ -52,7 +59,7 @@ pub fn suspicion(path: &Path, bytes: &[u8]) -> Option<&'static str> {
         return None;
     }
     if secrets::known().are_in(start) {
-        return Some("it has the value of a secret variable");
+        return Some("it contains a secret");
     }
 
     let has_password = |line| secrets::passwords_in(line).iter().any(|found| is_literal(found, line, is_code));
@@ -88,6 +95,7 @@ mod tests {
             ("/app/a.py", r#"DB_PASS = "MADEUP02""#, true),
             ("/app/git", "\textraheader = AUTHORIZATION: basic MADEUP05", true),
             ("/app/.git/config", "", true),
+            ("/secrets/compose.yaml", "secrets: [db]", false),
             ("/app/jaas.conf", r#"KafkaServer { PlainLoginModule required user_shop="MADEUP03"; };"#, true),
             ("/app/a.properties", "basic.auth.user.info=shop:MADEUP01", true),
             ("/app/a.py", "send(key='order', user_id=\"7\")\nbypass = 'never'", false),

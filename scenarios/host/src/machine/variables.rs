@@ -32,20 +32,6 @@ pub fn published_hash(name: &OsStr, value: &OsStr) -> String {
     if is_secret { WITHHELD.to_owned() } else { hash(value) }
 }
 
-/// Like [`published_hash`], but the other parts of a value with a password still count, such as the host in a URL.
-pub(crate) fn hash_without_passwords(name: &OsStr, value: &OsStr) -> String {
-    let text = value.to_string_lossy();
-    let passwords = secrets::passwords_in(&text);
-    if passwords.is_empty() {
-        return published_hash(name, value);
-    }
-
-    let rest = passwords.iter().fold(text.to_string(), |rest, password| rest.replace(password.text, ""));
-    let is_secret_by_name = secrets::is_secret(&name.to_string_lossy(), "any text");
-    let has_more = secrets::has_private_key(&rest) || secrets::known().are_in(rest.as_bytes());
-    if is_secret_by_name || has_more { WITHHELD.to_owned() } else { hash(rest.as_ref()) }
-}
-
 /// Any value can be a password, so its hash is too short to identify it.
 fn hash(value: &OsStr) -> String {
     format!("{:04x}", xxhash_rust::xxh3::xxh3_64(value.as_encoded_bytes()) & 0xffff)
@@ -66,8 +52,9 @@ impl Variable {
 
 pub fn record(environment: &Environment) -> Variables {
     let recorded = |(name, value): &(OsString, OsString)| {
-        let kept = is_harmless(name).then(|| Text::of(value));
-        (Text::of(name), Variable { hash: published_hash(name, value), length: value.len() as u32, value: kept })
+        let hash = published_hash(name, value);
+        let kept = (is_harmless(name) && hash != WITHHELD).then(|| Text::of(value));
+        (Text::of(name), Variable { hash, length: value.len() as u32, value: kept })
     };
     environment.iter().map(recorded).collect()
 }

@@ -17,6 +17,8 @@ fn explore(flags: &str) -> String {
     format!("explore one.toml --runs 2 --no-shrink {TOPICS} {COPIES} {flags} -- sh app.sh")
 }
 
+const SHARD: &str = "o/shard-0-of-1.jsonl";
+
 /// The status of each requirement with this name.
 fn statuses<'a>(verdict: &'a Value, name: &str) -> Vec<&'a str> {
     let own = verdict["requirements"].as_array().unwrap().iter().filter(|listed| listed["name"] == name);
@@ -34,6 +36,7 @@ fn stored_runs_count_only_until_the_application_changes() {
     let user = user("", COPIES_ALL);
     let line = explore("--records 20 --out o");
     user.sees(&line, 0, &[]);
+    user.interrupt(SHARD);
     user.sees(&line, 0, &["continues after 2 runs"]);
 
     // Only the contents show this change.
@@ -41,10 +44,12 @@ fn stored_runs_count_only_until_the_application_changes() {
     let modified = file.metadata().unwrap().modified().unwrap();
     std::fs::write(&file, DROPS_HALF).unwrap();
     std::fs::File::open(&file).unwrap().set_modified(modified).unwrap();
+    user.interrupt(SHARD);
     user.sees(&line, 10, &["app.sh has changed", "lacks 10 of 20 keys"]);
     user.sees("merge o", 10, &["lacks 10 of 20 keys"]);
 
     user.write("app.sh", COPIES_ALL);
+    user.interrupt(SHARD);
     user.sees(&line, 0, &["app.sh has changed"]);
 }
 
@@ -58,14 +63,18 @@ fn stored_runs_count_only_until_the_check_the_input_or_a_variable_changes() {
     user.sees(&line, 0, &[]);
 
     user.write("input", "a\t1\nb\t3\n");
+    user.interrupt(SHARD);
     user.sees(&line, 0, &["the input has changed"]);
 
     let mut with_variable = user.command(&line);
     with_variable.env("BROKEN", "1");
+    user.interrupt(SHARD);
     assert!(crate::user::printed(with_variable, 10)[1].contains("the variable BROKEN has changed"));
+    user.interrupt(SHARD);
     user.sees(&line, 0, &["the variable BROKEN has changed"]);
 
     user.write("check.sh", "false");
+    user.interrupt(SHARD);
     user.sees(&line, 10, &["check.sh has changed", "own-check"]);
 }
 
@@ -87,14 +96,55 @@ fn shards_of_two_versions_of_an_application_are_not_merged() {
 }
 
 #[test]
+fn a_finished_shard_is_run_again() {
+    let user = User::new();
+    let line = "explore tiny.toml --runs 1 --out o";
+    user.sees(line, 0, &[]);
+    assert!(!user.sees(line, 0, &["1 run: 1 pass"]).contains("continues"));
+}
+
+#[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
+fn a_secret_of_the_same_length_is_neither_resumed_nor_merged() {
+    let user = user("", "test $PARTITION_KEY = user");
+    let with_key = |key: &str, flags: &str, code| {
+        let mut command = user.command(&format!("explore one.toml --no-shrink {flags} -- bash connect.sh sh app.sh"));
+        command.env("PARTITION_KEY", key);
+        crate::user::printed(command, code).concat()
+    };
+    with_key("user", "--runs 1 --out o", 0);
+    user.interrupt(SHARD);
+    assert!(with_key("cart", "--runs 1 --out o", 10).contains("a secret or the set of variables has changed"));
+
+    with_key("user", "--runs 2 --shard 0/2 --out both", 0);
+    with_key("cart", "--runs 2 --shard 1/2 --out both", 10);
+    user.sees("merge both", 14, &["a secret or the set of variables differs"]);
+}
+
+#[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
+fn shards_of_a_real_time_hunt_are_not_merged_into_a_pass() {
+    let user = user("", ". ./module.sh");
+    for (index, module) in ["true", "true; true"].into_iter().enumerate() {
+        user.write("module.sh", module);
+        user.json(&format!(
+            "hunt one.toml --real-time --runs 1 --shard {index}/2 --out o -- bash connect.sh sh app.sh"
+        ));
+    }
+    user.sees("merge o", 11, &["The shards may have tested different programs"]);
+}
+
+#[test]
 fn the_shard_of_another_campaign_is_set_aside_where_no_merge_reads_it() {
     let user = User::new();
     let line = "explore tiny.toml --runs 1 --out o";
     user.sees(line, 0, &[]);
+    user.interrupt(SHARD);
     let failing = "explore acks-one.toml --runs 1 --no-shrink --out o";
     user.sees(failing, 10, &["was of another campaign, because the hash of scenarios and settings differs"]);
     user.sees("merge o", 10, &["1 run: 1 violation"]);
 
+    user.interrupt(SHARD);
     user.sees(line, 0, &["continues after 1 run"]);
     user.sees("merge o", 0, &["1 run: 1 pass"]);
     user.sees(failing, 10, &["continues after 1 run"]);
@@ -107,7 +157,7 @@ fn a_merge_leaves_out_a_shard_that_an_earlier_release_has_marked_as_refused() {
     user.sees(line, 0, &[]);
     user.write("o/shard-0-of-1.refused", "--runs differs (1 and 2)\n");
     user.sees("merge o", 11, &["a later command asked for another campaign", "there is no verdict"]);
-    user.sees(line, 0, &["continues after 1 run"]);
+    user.sees(line, 0, &[]);
     user.sees("merge o", 0, &[]);
 }
 
@@ -122,6 +172,7 @@ fn a_merge_takes_only_the_shards_of_its_ci_build() {
     user.sees("merge o --ci-build-id new", 11, &["does not have this --ci-build-id", "there is no verdict"]);
     shard(0, "new");
     user.sees("merge o --ci-build-id new", 11, &["Shard 1 of 2 is missing"]);
+    user.interrupt("o/shard-1-of-2.jsonl");
     assert!(shard(1, "new").contains("continues after 1 run"));
     user.sees("merge o --ci-build-id new", 0, &["2 runs: 2 pass"]);
 }

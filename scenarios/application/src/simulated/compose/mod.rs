@@ -1,11 +1,14 @@
 //! Reads the file of `--compose`, without Docker. Its errors quote no value, because a value can be a password.
 
 mod cluster;
+mod secrets;
 mod service;
 #[cfg(test)]
 mod tests;
 mod values;
 mod variables;
+
+pub use secrets::learn_env_file;
 
 use super::application::Compose;
 use super::system::{host_name, starting_order};
@@ -16,6 +19,7 @@ use reports::Assumption;
 use reports::AssumptionKind::{Ignored, Setting};
 use reports::text::list;
 use scenarios_file::MAX_INSTANCES;
+use scenarios_program::secrets::{learn, learn_settings};
 use serde_json::Value;
 use service::Condition;
 use std::io::{self, ErrorKind};
@@ -69,10 +73,12 @@ pub fn read_compose(
 
 impl<'a> Project<'a> {
     fn open(path: &Path, environment: Vec<(String, String)>, read: Reader<'a>) -> Result<Self, String> {
+        let bytes = read(path).map_err(|error| error.to_string())?;
+        learn_settings("the Compose file", &String::from_utf8_lossy(&bytes));
         let mut project = Project {
             name: String::new(),
             folder: path.parent().unwrap_or(path).to_owned(),
-            document: scenarios_file::compose::document(&read(path).map_err(|error| error.to_string())?)?,
+            document: scenarios_file::compose::document(&bytes)?,
             variables: Variables { values: environment.into_iter().collect(), ..Variables::default() },
             read,
             result: Compose::default(),
@@ -84,6 +90,7 @@ impl<'a> Project<'a> {
             return Err("`include` is not supported; use the output of `docker compose config`".to_owned());
         }
         project.variables.fill(&mut project.document)?;
+        project.learn_secrets();
 
         let name = project.variables.values.get("COMPOSE_PROJECT_NAME").cloned().or(text(&project.document["name"]));
         project.name = name.unwrap_or(project.folder.file_name().unwrap_or_default().to_string_lossy().into());
@@ -119,7 +126,9 @@ impl<'a> Project<'a> {
             Ok(bytes) => {
                 self.result.files.push(file.into());
                 let text = user_text::decode(&bytes).map_err(|why| format!("{file}: {why}"))?;
-                self.variables.read_file(&text).map_err(|why| format!("{file}: {why}"))
+                let variables = self.variables.read_file(&text).map_err(|why| format!("{file}: {why}"))?;
+                variables.iter().for_each(|(name, value)| learn(name, value));
+                Ok(variables)
             }
         }
     }

@@ -97,7 +97,7 @@ pub(super) fn mounts(service: &Value) -> Vec<Mount> {
 
 impl Project<'_> {
     /// The path without links. It is relative if it is in the folder of the file, so that a replay can move it.
-    fn source(&self, given: &str) -> PathBuf {
+    pub(super) fn source(&self, given: &str) -> PathBuf {
         let home = given.strip_prefix('~').zip(self.variables.values.get("HOME"));
         let path = beside(&self.folder, home.map_or(given.to_owned(), |(rest, home)| format!("{home}{rest}")));
         let path = path.canonicalize().unwrap_or(path);

@@ -1,10 +1,11 @@
 //! Worker processes: a run that aborts, overflows its stack, is killed or hangs ends only its worker.
 //!
-//! A worker reads one [`Job`] per line, and answers with lines of [`Message`]. It exits when its input closes, also in the
-//! middle of a run. That happens however its parent ends.
+//! A worker reads one [`Job`] per line, each with the secrets that its parent knows, and answers with lines of
+//! [`Message`]. It exits when its input closes, also in the middle of a run. That happens however its parent ends.
 
 use crate::record::Record;
 use bytes::Bytes;
+use scenarios_program::secrets::{self, Secrets};
 use scenarios_runner::bench::real_time;
 use scenarios_runner::phases::Options;
 use scenarios_spec::{ClientSpec, RunSpec};
@@ -175,7 +176,7 @@ impl Process {
             job.input().into_iter().for_each(Vec::clear);
         }
 
-        let line = serde_json::to_string(&job)? + "\n";
+        let line = serde_json::to_string(&(job, &*secrets::known()))? + "\n";
         if let Some(input) = &mut self.child.stdin {
             // If the process has ended, `receive` reports how.
             let _ = input.write_all(line.as_bytes());
@@ -242,7 +243,8 @@ pub fn serve_as_worker() -> io::Result<()> {
 
     let mut first_input = None;
     for line in jobs {
-        let mut job: Job = serde_json::from_str(&line)?;
+        let (mut job, known): (Job, Secrets) = serde_json::from_str(&line)?;
+        secrets::inherit(known);
         if let Some(input) = job.input() {
             *input = first_input.get_or_insert_with(|| input.clone()).clone();
         }

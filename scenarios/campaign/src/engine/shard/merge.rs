@@ -21,6 +21,9 @@ use std::path::{Path, PathBuf};
 /// A sentence names at most this many shards.
 const NAMED: usize = 20;
 
+const UNKNOWN_INPUTS: &str = "The shards may have tested different programs, because the files that some runs have \
+    read are unknown, as they always are in real time. Simulate the application, or run the campaign as one shard.";
+
 type Files = BTreeSet<PathBuf>;
 
 /// The copies of one run.
@@ -47,6 +50,8 @@ struct Contents<'a> {
     /// Whether each shard has a file that is finished.
     finished: BTreeMap<u64, bool>,
     reductions: Vec<(Reduction, &'a Path)>,
+    /// Whether a run has read files that its shard does not list.
+    has_unknown_inputs: bool,
 }
 
 /// Merges the shards in `files` that have this `ci_build_id`, and returns what they have established.
@@ -56,7 +61,7 @@ struct Contents<'a> {
 pub fn merge(files: Files, ci_build_id: Option<&str>, out: Option<&Path>, output: Output) -> Result<Requirements> {
     let files = current(files, ci_build_id)?;
     let plan = common_plan(&files)?;
-    let Contents { mut copies, finished, reductions } = contents(&files)?;
+    let Contents { mut copies, finished, reductions, has_unknown_inputs } = contents(&files)?;
     if plan.kind() == Kind::Hunt {
         // Another machine, or real time, gives an application another run.
         copies.values_mut().for_each(|copies| copies.traces.clear());
@@ -89,6 +94,9 @@ pub fn merge(files: Files, ci_build_id: Option<&str>, out: Option<&Path>, output
         sentence(&results.unfinished_shards, shards, "unfinished; repeat a shard's command to resume it"),
     ];
     report.require(gaps.iter().flatten().map(|gap| RequirementKind::Runs.missing("shards", gap)));
+    if has_unknown_inputs && files.len() > 1 {
+        report.require([RequirementKind::Runs.missing("equal inputs", UNKNOWN_INPUTS)]);
+    }
     if gaps == [None, None] {
         // A finished shard lacks runs only if its time was over.
         report.require(results.missing_runs(true));
@@ -182,13 +190,14 @@ fn contents(files: &Files) -> Result<Contents<'_>> {
 
         dependencies.absorb(&reader.dependencies, usize::MAX);
         if let Some(changed) = dependencies.first_conflict() {
-            let advice = "give all shards the same files, and run them again";
+            let advice = "give all shards the same files and variables, and run them again";
             let why = format!("it cannot be merged, because {} differs between runs; {advice}", OneLine(changed));
             return Err(Error::invalid_file(file, why));
         }
         *all.finished.entry(reader.header.plan.shard.0).or_default() |= end == End::Finished;
         all.reductions.extend(reader.reductions.into_iter().map(|reduction| (reduction, file.as_path())));
     }
+    all.has_unknown_inputs = dependencies.has_unrecorded();
     Ok(all)
 }
 

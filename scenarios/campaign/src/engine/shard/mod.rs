@@ -1,7 +1,8 @@
 //! The file of a shard, in JSON lines: a header, each run as it finishes, and a checksum at the end.
 //!
 //! A file without the last line belongs to a job that still runs or was ended early. The same command resumes it,
-//! unless the application has changed. For that decision, the file also lists what its runs have depended on.
+//! unless the application has changed. For that decision, the file also lists what its runs have depended on. A
+//! finished shard is never resumed: its command runs it again.
 //!
 //! A command for another campaign sets the file aside under a name that no merge reads, so no result is lost or taken
 //! for that campaign's. The first command gets its file back.
@@ -19,7 +20,7 @@ use super::Reduction;
 use crate::plan::{Identity, Named};
 use crate::record::Record;
 use scenarios_file::Scenario;
-use scenarios_host::machine::Dependencies;
+use scenarios_host::machine::{Dependencies, publishable_hash};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io;
@@ -51,14 +52,18 @@ impl Header {
     pub fn of(plan: &Identity, scenarios: &[Named], arguments: &str) -> io::Result<Self> {
         // The file of a scenario shows neither where its settings came from, nor how its facts are gathered.
         let text = |scenario: &Scenario| {
-            format!("{} {:?} {}", scenario.to_toml(), scenario.cluster.given, scenario.cluster.software.is_derived)
+            let software = &scenario.cluster.software;
+            let java = software.apache.as_ref().map(|kafka| &kafka.java_version);
+            format!("{} {:?} {} {java:?}", scenario.to_toml(), scenario.cluster.given, software.is_derived)
         };
         let scenarios = scenarios.iter().map(|named| text(&named.scenario)).collect::<String>() + arguments;
-        let digest = format!("{:016x}", xxh3_64(scenarios.as_bytes()));
+        // The options of Apache Kafka can contain a password, which only the digest may cover.
+        let digest = publishable_hash(&(scenarios + &plan.kafka));
+        let kafka = scenarios_program::secrets::known().hide(&plan.kafka).into_owned();
         Ok(Header {
             schema: SCHEMA.to_owned(),
             build: scenarios_program::version::build()?,
-            plan: plan.clone(),
+            plan: Identity { kafka, ..plan.clone() },
             digest,
             has_fix_tests: true,
         })

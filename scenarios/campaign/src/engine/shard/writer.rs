@@ -1,7 +1,7 @@
 //! Starts or resumes the file of a shard, and appends each result.
 
 use super::stored::refusal_of;
-use super::{DEPENDENCIES_PER_LINE, Header, Line, MAX_SHARDS, Reader};
+use super::{DEPENDENCIES_PER_LINE, End, Header, Line, MAX_SHARDS, Reader};
 use crate::engine::Reduction;
 use crate::record::Record;
 use scenarios_host::machine::{Dependencies, Dependency};
@@ -112,15 +112,17 @@ impl Writer {
         }
     }
 
-    /// Whether the file has runs that are known to be of the same application.
+    /// Whether the file is unfinished, and has runs that are known to be of the same application.
     fn can_resume(&mut self, call: &Call<'_>, given: &Dependencies) -> io::Result<bool> {
         // Nothing records which files a program reads in real time, so any of them may have changed.
         if self.file.metadata()?.len() == 0 || matches!(call.clients, ClientSpec::RealTime(_)) {
             return Ok(false);
         }
+        let mut reader = Reader::open(&self.path)?;
+        if reader.runs(&mut |_, _| {})? == End::Finished {
+            return Ok(false);
+        }
         if !given.is_empty() {
-            let mut reader = Reader::open(&self.path)?;
-            reader.runs(&mut |_, _| {})?;
             self.changed = reader.dependencies.first_change(given, &call.clients.working_folder());
         }
         Ok(self.changed.is_none())

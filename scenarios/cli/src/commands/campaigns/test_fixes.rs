@@ -31,7 +31,8 @@ pub(crate) struct TestFixesArgs {
     /// The number of parallel runs. Default: the number of available cores.
     #[arg(long, value_name = "N", requires = "cures")]
     jobs: Option<NonZeroUsize>,
-    /// Saves each result in this folder when its run ends, for `trial merge`; repeat the command to resume it.
+    /// Saves each result in this folder when its run ends, for `trial merge`; repeat an interrupted command to resume
+    /// it.
     #[arg(long, value_name = "DIR", requires = "cures")]
     out: Option<PathBuf>,
     /// Does one part of the runs, as in `explore`. `trial merge` compares the fixes.

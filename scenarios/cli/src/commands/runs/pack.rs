@@ -14,7 +14,7 @@ use scenarios_host::machine::bundle::Writer;
 use scenarios_host::machine::origin::Tracked;
 use scenarios_host::machine::{MACHINE, Place, Places, Record, Restored, Text, WITHHELD, origin, secrets, variables};
 use scenarios_program::guard::Guard;
-use scenarios_program::secrets::known;
+use scenarios_program::secrets::{known, learn_command};
 use scenarios_program::shell::quote;
 use scenarios_program::{Error, Result};
 use scenarios_spec::folder::CHECKPOINTS;
@@ -33,10 +33,10 @@ pub(crate) struct PackArgs {
     /// The tar archive to create. The file is readable only by you.
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
-    /// Excludes files that are neither installed nor tracked by git.
+    /// Also excludes programs and libraries that are neither installed nor tracked by git.
     #[arg(long)]
     only_tracked: bool,
-    /// Includes a file that would otherwise be excluded. Can be repeated.
+    /// Includes a secret, or a data file that git does not track. Can be repeated.
     #[arg(long = "with-file", value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Includes the current value of this environment variable. Can be repeated.
@@ -55,10 +55,9 @@ struct Packed {
     files: LeanMap<String, usize>,
     /// With the reason.
     files_left_out: LeanMap<String, &'static str>,
-    /// The packed files that are neither installed nor tracked by git.
+    /// The packed programs and libraries that are neither installed nor tracked by git.
     untracked_files: Vec<String>,
-    /// The files of the run that have a secret, and that a replay needs.
-    files_with_secrets: Vec<String>,
+
     variables: Vec<String>,
     variables_left_out: Vec<String>,
     replay: String,
@@ -74,6 +73,8 @@ pub(crate) fn pack(args: &PackArgs, common: &Common) -> Result<()> {
     if args.out.symlink_metadata().is_ok() {
         return Err(Error::Usage(format!("{} already exists; choose a new name", args.out.display())));
     }
+    // The folder of an earlier release can have passwords in its command line.
+    learn_command(&[recorded.line_to_type(("replay", folder))]);
     let mut record = read_record(folder)?;
     if record.files.is_cut {
         return Err(invalid(folder, MACHINE, "the run looked at too many files to record them all"));
@@ -98,22 +99,14 @@ pub(crate) fn pack(args: &PackArgs, common: &Common) -> Result<()> {
 
     for (path, why) in &packed.files_left_out {
         eprintln!(
-            "warning: a file that the run read was left out, because {why}; to include it, add --with-file {}",
+            "note: a file that the run read was left out, because {why}; to include it, add --with-file {}",
             quote(path)
         );
     }
-    for path in &packed.untracked_files {
-        eprintln!(
-            "warning: the bundle has {}, which is neither installed nor tracked by git; --only-tracked leaves it out",
-            quote(path)
-        );
-    }
-    for path in &packed.files_with_secrets {
-        eprintln!("warning: the bundle has a secret in {}, because a replay needs that file", quote(path));
-    }
+
     for name in variables::mentioned(&record, &sources[1], &packed.variables_left_out) {
         eprintln!(
-            "warning: the program's files mention a variable that was left out; to include it, add --with-variable {}",
+            "note: the program's files mention a variable that was left out; to include it, add --with-variable {}",
             quote(name)
         );
     }
@@ -150,6 +143,7 @@ fn choose<'a>(args: &PackArgs, sources: &'a [Restored; 2], packed: &mut Packed) 
     let mut left_out = Vec::new();
 
     let files = &sources[0].record.files;
+    let system_file = sources[0].record.places.get(&Place::SystemFile).map(Text::path);
     for path in files.read() {
         let Some((bytes, real)) = find(sources, path) else {
             changed.push(sources[0].real_path(path).display().to_string());
@@ -161,7 +155,10 @@ fn choose<'a>(args: &PackArgs, sources: &'a [Restored; 2], packed: &mut Packed) 
             let was_suspected = files.hash(path).is_some_and(|hash| hash == WITHHELD);
             let is_untracked = !origin::is_installed(&real) && !tracked.contains(&real);
             let why = secrets::suspicion(&real, &bytes).or(was_suspected.then_some("the run treated it as a secret"));
-            if let Some(why) = why.or((is_untracked && args.only_tracked).then_some(UNTRACKED)) {
+            // The file of `--system` or `--compose` has the commands, so it counts as a program.
+            let is_program = origin::is_program(&real, &bytes) || system_file == Some(path);
+            let is_private = is_untracked && (args.only_tracked || !is_program);
+            if let Some(why) = why.or(is_private.then_some(UNTRACKED)) {
                 packed.files_left_out.insert(name, why);
                 left_out.push(path);
                 continue;
@@ -213,8 +210,14 @@ fn write(args: &PackArgs, folder: &Path, sources: &[Restored; 2]) -> Result<Pack
             if name == RESULTS {
                 bytes = filtered_results(&bytes, &left_out).map_err(failed)?;
             }
+            if known().are_in(&bytes) {
+                return Err(invalid(
+                    folder,
+                    name,
+                    "it contains a secret; repeat the run with this build, and pack that",
+                ));
+            }
             writer.add_of_run(name, &bytes).map_err(failed)?;
-            packed.files_with_secrets.extend(known().are_in(&bytes).then(|| path.display().to_string()));
             packed.files.insert(path.display().to_string(), bytes.len());
         }
     }

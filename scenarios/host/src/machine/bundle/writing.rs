@@ -15,7 +15,7 @@ impl<'a> Writer<'a> {
     pub fn new(file: &'a File, record: &Record) -> io::Result<Self> {
         let mut writer = Writer { archive: tar::Builder::new(Hashed::new(file)), entries: 0 };
         writer.add(FORMAT.as_ref(), VERSION)?;
-        writer.add_of_run(MACHINE, &serde_json::to_vec(record)?)?;
+        writer.add_of_run(MACHINE, &record.encode()?)?;
         Ok(writer)
     }
 

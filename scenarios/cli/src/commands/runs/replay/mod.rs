@@ -56,6 +56,7 @@ pub(crate) fn replay(args: &ReplayArgs, common: &Common) -> Result<Requirements>
     }
     let folder = Folder { path: &path, bundle: bundle.as_ref() };
     let mut recorded = Recorded::load(folder)?;
+    let lacks_secrets = !folder.missing_secrets()?.is_empty();
     if until.is_some() && recorded.has_guests() {
         return Err(Error::usage("--until and @TIME do not apply to a run with a command"));
     }
@@ -64,7 +65,15 @@ pub(crate) fn replay(args: &ReplayArgs, common: &Common) -> Result<Requirements>
     let command = (if bundle.is_some() { "replay --bundle" } else { "replay" }, &*path);
     let RetypedArgs { users, kafka, programs, command: words, .. } = &args.retyped;
     let broker = recorded.broker(command, args.retyped.broker())?;
-    let typed = recorded.typed_application(command, users, (programs, words), bundle.as_deref())?;
+    let read_application =
+        |recorded: &Recorded| recorded.typed_application(command, users, (programs, words), bundle.as_deref());
+    let mut typed = read_application(&recorded)?;
+    if lacks_secrets {
+        // The application's files, which are read by now, can declare those secrets.
+        require_secrets(folder, &recorded, command)?;
+        recorded = Recorded::load(folder)?;
+        typed = read_application(&recorded)?;
+    }
     let plan = looks::Plan::new(&args.looks, recorded.scenario(), typed.as_ref(), kafka.is_some())?;
 
     // The same on the machine of the recorded run.
@@ -106,6 +115,17 @@ pub(crate) fn replay(args: &ReplayArgs, common: &Common) -> Result<Requirements>
     let mut errors = plan.abandon(first_look, common);
     errors.push(difference_error(&recorded, &path, &how, &causes, &run));
     Err(Error::Several(errors))
+}
+
+fn require_secrets(folder: Folder<'_>, recorded: &Recorded, command: (&str, &Path)) -> Result<()> {
+    let missing = folder.missing_secrets()?;
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let list = reports::text::list(&missing);
+    let why =
+        format!("a run does not store its secrets; supply {} as in the recorded run", broker_types::OneLine(&list));
+    Err(recorded.ask_to_type(&why, command))
 }
 
 fn read_bundle(path: &Path) -> Result<Arc<Bundle>> {

@@ -70,7 +70,12 @@ impl Past {
                     listed("folders that PATH lacks", &not_in_path),
                 ]
             }
-            Files::Bundle(bundle) => vec![listed("files that `pack` takes only with --with-file", &bundle.left_out())],
+            Files::Bundle(bundle) => {
+                vec![listed(
+                    "files that the bundle lacks, and that its sender can add with --with-file",
+                    &bundle.left_out(),
+                )]
+            }
         }
     }
 
