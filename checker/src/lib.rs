@@ -15,8 +15,8 @@
 //! From the moment when a partition loses committed records, the loss affects that partition, the groups and
 //! transactional ids stored in it, and the partitions and groups to which those transactional ids write. End-to-end
 //! guarantees in this scope count as not checked (`not_judged` in JSON), never as passed. An offset that no client
-//! committed is always a violation. With `allowed = "none"` or `"stale-reads"`, the loss itself fails the run, and all
-//! guarantees are checked.
+//! committed is always a violation. A lost acknowledged record fails the run unless it has `allowed = "counted"`. With
+//! `"none"` or `"stale-reads"`, any loss of committed records fails the run, and all guarantees are checked.
 //!
 //! A group or transactional id that first appears after the loss is outside the scope. A run with a loss therefore ends
 //! with a new group and a new transactional id, which exposes a coordinator that never recovers.

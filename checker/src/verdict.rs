@@ -3,7 +3,7 @@
 use crate::evidence::cite;
 use crate::evidence::context::{Allowed, Context};
 use crate::evidence::ledger::Reason;
-use crate::registry::CheckInfo;
+use crate::registry::{CheckInfo, LOST_WRITE, TORN_TRANSACTION, UNSEEN};
 use broker_types::{Offset, TopicIdPartition};
 pub use checker_histories::{AllowedFinding, CheckOutcome, CheckResult, Subject, Verdict, Violation};
 use checker_histories::{Facts, Proof, RequirementKind, Requirements};
@@ -51,9 +51,15 @@ impl Reason {
 }
 
 impl Allowed {
-    fn counts(self, reason: Reason) -> bool {
+    /// Whether a finding of `check` that Kafka documents for `reason` is only counted.
+    fn counts(self, check: &str, reason: Reason) -> bool {
         match self {
             Allowed::Counted => true,
+            // No broker acknowledges a record with acks=0, and a deleted record is not lost.
+            Allowed::NoLoss => {
+                ![LOST_WRITE.id, UNSEEN.id, TORN_TRANSACTION.id].contains(&check)
+                    || matches!(reason, Reason::AcksZero | Reason::Trimmed)
+            }
             Allowed::None => false,
             Allowed::StaleReads => matches!(reason, Reason::StaleLeader | Reason::StaleCoordinator),
         }
@@ -67,7 +73,7 @@ impl KafkaCheckResult for CheckResult {
 
     fn case(&mut self, ctx: &Context, reach: Option<Reason>, times: u64) -> Option<Reason> {
         assert!(reach.is_none() || CheckInfo::find(&self.id).is_some_and(CheckInfo::is_promise), "{}", self.id);
-        match reach.filter(|reason| ctx.allowed.counts(*reason)) {
+        match reach.filter(|reason| ctx.allowed.counts(&self.id, *reason)) {
             Some(reason) => self.not_judge(reason.name(), times),
             None => self.opportunity(times),
         }
@@ -99,7 +105,7 @@ fn record(
     let proof = || cite::proof(write);
     match excuse {
         // Histories without a ledger keep their rule: `none` concerns only lost records.
-        Some(reason) if ctx.allowed.counts(reason) || ctx.ledger.is_none() && !check.is_loss => {
+        Some(reason) if ctx.allowed.counts(check.id, reason) || ctx.ledger.is_none() && !check.is_loss => {
             result.allow_with(reason.name(), check.guarantee, proof, at_ns);
         }
         Some(reason) => {
@@ -205,6 +211,23 @@ mod tests {
         }
         assert_eq!((result.violations_in_all, result.violations.len()), (52, CheckResult::KEPT + 1));
         assert_eq!(result.violations[CheckResult::KEPT].evidence, ["a-1: lost"]);
+    }
+
+    #[test]
+    fn no_loss_forbids_only_the_loss_of_an_acknowledged_record() {
+        let fails = |check: &CheckInfo, reason| {
+            let ctx = Context { allowed: Allowed::NoLoss, ledger: Some(Vec::new()), ..Context::default() };
+            let mut result = CheckResult::of(check);
+            result.find(check, &ctx, Some(reason), None, Vec::<String>::new);
+            !result.violations.is_empty()
+        };
+        for reason in [Reason::LeaderChange, Reason::UncleanElection, Reason::LossBeyondBudget] {
+            assert!(fails(LOST_WRITE, reason) && fails(UNSEEN, reason), "{reason}");
+        }
+        assert!(fails(TORN_TRANSACTION, Reason::LateEndTxn));
+        assert!(!fails(UNSEEN, Reason::AcksZero) && !fails(LOST_WRITE, Reason::Trimmed));
+        assert!(!fails(crate::registry::STALE_POLL, Reason::StaleLeader));
+        assert!(!fails(crate::registry::DUPLICATE, Reason::Retry));
     }
 
     #[test]

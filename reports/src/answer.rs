@@ -22,7 +22,7 @@ pub(crate) fn answer(report: &RunReport) -> Option<String> {
     })
 }
 
-/// The number of lost records, if the run passed because Kafka's rules allow each loss.
+/// The number of lost records, if the run passed because Kafka's rules and the scenario allow each loss.
 pub(crate) fn allowed_loss(report: &RunReport) -> Option<u64> {
     let account = report.account();
     let is_allowed = account.of(Kind::Lost).flat_map(|entry| &entry.causes).all(|cause| cause.reason.is_some());

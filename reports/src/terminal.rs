@@ -12,7 +12,7 @@ use crate::story::SHORT_STORY;
 use crate::text::{counted, labeled, moment, number, seconds, seed, width, wrapped};
 use crate::{CheckLine, Checked, FaultLine, RunReport, Timeline, answer, cause, groups, story};
 use broker_types::OneLine;
-use checker::{Context, RequirementKind, Requirements, Status, Verdict, Violation};
+use checker::{Allowed, Context, RequirementKind, Requirements, Status, Verdict, Violation};
 use owo_colors::{OwoColorize, Style};
 use screen::Screen;
 use std::fmt::Write;
@@ -317,7 +317,8 @@ fn headline(report: &RunReport, paint: &Paint) -> String {
 
     if let Some(lost) = answer::allowed_loss(report) {
         let records = counted(lost, &format!("{} record", report.timeline.success()));
-        let loss = paint.warn(&format!("{records} lost, as the settings allow"));
+        let permission = if report.timeline.context.allowed == Allowed::Counted { "the scenario" } else { "acks=0" };
+        let loss = paint.warn(&format!("{records} lost, as {permission} allows"));
         return format!(
             "{}  {run} · {loss}{}{expected}\n",
             paint.warn("PASS"),

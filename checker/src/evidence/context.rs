@@ -22,10 +22,18 @@ pub enum Allowed {
     /// They are counted by reason and are no violations.
     #[default]
     Counted,
+    /// The loss of an acknowledged record is a violation, and all other findings are counted.
+    NoLoss,
     /// They are violations: the scenario expects more than its configuration guarantees.
     None,
     /// Only stale answers of deposed leaders and coordinators are counted. They lose nothing, and no setting prevents them.
     StaleReads,
+}
+
+impl Allowed {
+    fn no_loss() -> Self {
+        Allowed::NoLoss
+    }
 }
 
 /// The configuration of one partition.
@@ -302,7 +310,8 @@ pub struct Context {
     pub requested_elections: Vec<TopicIdPartition>,
     /// `transaction.version` of the cluster.
     pub transaction_version: TransactionVersion,
-    /// How to treat losses that Kafka documents as possible.
+    /// How to treat losses that Kafka documents as possible. A history that omits the key allows no loss.
+    #[serde(default = "Allowed::no_loss")]
     pub allowed: Allowed,
     /// Power losses, disk wipes and so on, in order of time.
     pub losses: Vec<Loss>,

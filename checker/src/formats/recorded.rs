@@ -195,7 +195,7 @@ pub fn check_recorded_history(text: &str, options: &Options) -> Result<CheckedHi
 
 fn judge_json(text: &str, options: &Options) -> Result<CheckedHistory, String> {
     let (context, history) = crate::read_recording(text)?;
-    let context = context.unwrap_or_default();
+    let context = context.unwrap_or_else(|| crate::Context { allowed: crate::Allowed::NoLoss, ..Default::default() });
     let model = options.model.unwrap_or(Model::Kafka);
     let checks = match model {
         Model::Kafka => crate::check_history(&history, &context),

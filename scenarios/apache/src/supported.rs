@@ -51,8 +51,8 @@ impl Apache {
             }
         }
 
-        // A draw that allows no loss relies on its features. A version without them gets another draw.
-        if scenario.expect.allowed != Scenario::default().expect.allowed {
+        // A draw that allows only stale reads relies on its features. A version without them gets another draw.
+        if scenario.expect.allowed == scenarios_file::Allowed::StaleReads {
             let has_transactions = scenario.workloads.iter().any(|workload| workload.transactional().is_some());
             let Cluster { required, eligible_leaders, .. } = &mut scenario.cluster;
             (required.eligible_leaders, required.transaction_version) = (*eligible_leaders, has_transactions);

@@ -99,8 +99,13 @@ impl RunSpec {
     }
 
     /// Adds a power loss at this point of the disks' work. It changes what follows, so the file's own steps, marks and conditions
-    /// are no longer required.
+    /// are no longer required. The power loss tests the broker and may lose records, unless the run has the user's
+    /// settings or application.
     pub fn add_crash_point(&mut self, nth: u32) {
+        let has_settings = self.settings.iter().any(|flag| flag == "--config" || flag == "--set");
+        if !has_settings && matches!(self.clients, ClientSpec::Workloads) {
+            self.scenario.expect.allow_losses();
+        }
         self.scenario.add_crash_point(nth);
         self.crash_point = Some(nth);
     }

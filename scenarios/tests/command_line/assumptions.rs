@@ -6,7 +6,8 @@ use crate::user::{PASSES, User};
 fn an_omitted_or_ignored_minimum_is_one_and_loses_records() {
     let user = User::new();
     for file in ["strimzi-without-minimum.yaml", "bitnami-without-prefix.yaml"] {
-        let text = user.sees(&format!("run leader-alone --seed 42 --no-files --config {file}"), 0, &["records lost"]);
+        let text =
+            user.sees(&format!("run leader-alone --seed 42 --no-files --config {file}"), 10, &["records are gone"]);
         assert!(!text.contains("none was lost"), "{text}");
     }
 }
@@ -17,7 +18,7 @@ fn an_unknown_minimum_loses_records_until_the_file_of_the_controllers_shows_it()
     user.write("broker.properties", "process.roles=broker\nmin.insync.replicas=2");
     user.write("controller.properties", "process.roles=controller\nmin.insync.replicas=2");
     let run = "run leader-alone --seed 42 --config broker.properties";
-    user.sees(&format!("{run} --no-files"), 0, &["records lost", "Assumed: No file describes a controller"]);
+    user.sees(&format!("{run} --no-files"), 10, &["records are gone", "Assumed: No file describes a controller"]);
 
     let both = "--config broker.properties --config controller.properties";
     let text = user.sees(&format!("{run} --config controller.properties --out out"), 0, &["none was lost", both]);

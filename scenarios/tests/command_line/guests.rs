@@ -9,7 +9,9 @@ pub const COPIES: &str = "--topic in --topic out --copies in:out --expect at-lea
 /// A folder with the scenario `one.toml`, which has one broker and these steps, and with `app.sh`.
 pub fn user(steps: &str, script: &str) -> User {
     let user = User::new();
-    let scenario = format!("name = 'one'\ncluster = {{ brokers = 1, controllers = 1 }}\n{steps}");
+    // Without the factor, a hunt would add two brokers.
+    let cluster = "{ brokers = 1, controllers = 1, config = { 'default.replication.factor' = 1 } }";
+    let scenario = format!("name = 'one'\ncluster = {cluster}\n{steps}");
     std::fs::write(user.0.path().join("one.toml"), scenario).unwrap();
     std::fs::write(user.0.path().join("app.sh"), script).unwrap();
     assert_eq!(sim_guest::probe(), Ok(()));

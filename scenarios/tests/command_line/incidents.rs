@@ -32,13 +32,6 @@ fn the_first_runs_are_short_and_show_the_failover() {
 }
 
 #[test]
-fn an_allowed_loss_appears_once_and_in_the_first_line() {
-    let run = "leader-alone --set min.insync.replicas=1 --set unclean.leader.election.enable=true";
-    let text = report(&User::new(), run, 0, &["PASS", "records lost, as the settings allow", "What is lost"]);
-    assert_eq!(text.matches(" lost").count(), 2, "{text}");
-}
-
-#[test]
 fn destroyed_replicas_are_not_said_to_run() {
     let user = User::new();
     report(&user, "destroyed-brokers.toml", 0, &["broker-1 loses its disk", "broker-2 loses its disk"]);

@@ -21,6 +21,7 @@ mod guests;
 mod hints;
 mod hunts;
 mod incidents;
+mod losses;
 mod omissions;
 mod operator;
 mod overtime;

@@ -18,7 +18,7 @@ fn the_worst_seed_of_a_campaign_has_its_worst_figure() {
 fn values_are_compared_side_by_side() {
     let user = User::new();
     let phrases = ["min.insync.replicas=1 min.insync.replicas=2 records lost", "in 2 of 2 runs none without writes"];
-    user.sees("explore leader-alone --runs 2 --compare min.insync.replicas=1,2", 0, &phrases);
+    user.sees("explore leader-alone --runs 2 --no-shrink --compare min.insync.replicas=1,2", 10, &phrases);
     assert!(user.read("target/trial/campaign-0000000000000000.html").contains("<svg"));
 }
 

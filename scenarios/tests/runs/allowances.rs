@@ -13,6 +13,7 @@ use std::sync::LazyLock;
 /// One of the transactional clients is old, and one producer has neither idempotence nor acks=all.
 const CLUSTER: &str = r#"
 name = "allowances"
+expect.allowed = "counted"
 cluster = { controllers = 1, config = { "unclean.leader.election.enable" = true, "broker.session.timeout.ms" = 3000 } }
 disk = { write-back = "3s..4s" }
 run = { duration = "40s" }

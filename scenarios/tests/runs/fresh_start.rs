@@ -17,6 +17,7 @@ fn report(workloads: &[&str], faults: &str) -> RunReport {
     let text = format!(
         r#"
 name = "fresh-start"
+expect.allowed = "counted"
 cluster = {{ controllers = 1, config = {{ "unclean.leader.election.enable" = true, "broker.session.timeout.ms" = 3000 }} }}
 run = {{ duration = "16s" }}
 topic = [{{ name = "t" }}, {{ name = "accounts" }}]

@@ -8,6 +8,7 @@ use scenarios::run::{Options, run};
 fn interrupt(from: u32, to: u32, after_ms: u32, fault: &str, later_steps: &str) -> bool {
     let text = format!(
         "name = 'move'
+        expect.allowed = 'counted'
         cluster = {{ brokers = 2, controllers = 1, log-dirs = 2 }}
         topic = [{{ name = 'orders', partitions = 1, replicas = [[1]] }}]
         network = {{ latency = '1ms' }}

@@ -59,6 +59,12 @@ impl Named {
         self
     }
 
+    /// A scenario for a test of the broker, which passes with the losses that Kafka documents.
+    pub fn for_broker(named: &str, mut scenario: Scenario) -> Self {
+        scenario.expect.allow_losses();
+        Named { scenario, named: named.to_owned(), flags: Vec::new() }
+    }
+
     /// Turns `fail-fast` off. A known failure can be the first violation of a run, and must not hide the rest of that
     /// run.
     pub fn run_to_end(&mut self) {

@@ -71,8 +71,9 @@ pub(super) fn tables(scenario: &Scenario, section: &str) -> Edits {
 /// Gives the fields of these sections their defaults, and removes items of their lists.
 pub(super) fn fields(scenario: &Scenario, sections: &[&str]) -> Edits {
     let is_removed = |field: &Field<'_>| {
-        let is_kept =
-            SIZES.contains(&field.key) || matches!(field.key, "required" | "verdict" | "model" | "one-in" | "sites");
+        let is_kept = SIZES.contains(&field.key)
+            || (field.key == "allowed" && scenario.expect.allowed == scenarios_file::Allowed::Counted)
+            || matches!(field.key, "required" | "verdict" | "model" | "one-in" | "sites");
         sections.contains(&field.section) && matches!(field.value, Node::Text(_) | Node::Literal(_)) && !is_kept
     };
     Edits::removing(Node::short(scenario), is_removed).valid()

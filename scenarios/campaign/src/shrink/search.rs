@@ -95,7 +95,14 @@ fn objections(scenario: &Scenario) -> usize {
 
 impl Search<'_> {
     fn reduce_everything(&mut self) {
-        // This comes first: with `allowed = "none"`, removing a setting could replace the bug by a documented loss.
+        // This comes first: unless losses are allowed, removing a setting could replace the bug by a documented loss.
+        if self.best.scenario.expect.allowed != scenarios_file::Allowed::Counted {
+            let mut lenient = self.best.scenario.clone();
+            lenient.expect.allowed = scenarios_file::Allowed::Counted;
+            self.adopt_if(&[lenient], 1, |outcome| {
+                outcome.ending.check().and_then(checker::CheckInfo::find).is_some_and(|check| check.is_loss)
+            });
+        }
         self.reduce(|scenario| candidates::fields(scenario, &["expect"]), 1);
         let had_effect = |index| self.best.outcome.effective.contains(&index);
         self.adopt(&[candidates::with_steps(&self.best.scenario, had_effect)], 1);

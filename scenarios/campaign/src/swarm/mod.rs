@@ -143,6 +143,7 @@ fn draw_with(seed: u64, theme: Option<&'static Theme>, corner: Option<&Corner>) 
 fn expect(scenario: &mut Scenario, allowed: Allowed) {
     let question = match allowed {
         Allowed::Counted => "Is everything that these faults lose a loss that Kafka documents?",
+        Allowed::NoLoss => "Do these settings keep each acknowledged record under these faults?",
         _ => "Does the cluster keep all of Kafka's guarantees under these faults?",
     };
     (scenario.question, scenario.answer) = (question.to_owned(), "Yes".to_owned());

@@ -51,13 +51,17 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
     if software.apache.is_some() && stress::is_storm(&draw) {
         stress::add_apache_settings(&mut draw);
     }
+    let mut draw = user_settings::apply(draw, kept, &mut Dice::new(seed, "user settings"))?;
     if software.apache.is_some() {
         draw.run.max_work = Some(APACHE_WORK);
     } else if !kept.is_empty() {
         draw.run.max_work = Some(KEPT_WORK);
     }
-    user_settings::apply(&mut draw, kept);
     if software.has_upgrade() {
+        // A restart between the stages of a sequence could leave the broker that loses power alone in the ISR.
+        if !kept.is_empty() && draw.actions().any(|action| action.word() == "power-loss") {
+            return None;
+        }
         let safety = Safety::of(&draw).unwrap_or(Safety::None);
         upgrades::add(&mut draw, &mut Dice::new(seed, "upgrade"), safety);
     }

@@ -90,7 +90,7 @@ fn short_and_long_times_are_equally_likely() {
 }
 
 #[test]
-fn a_draw_keeps_a_teams_settings_and_then_allows_their_losses() {
+fn a_draw_keeps_a_teams_settings_and_allows_no_loss() {
     let kept = [("min.insync.replicas", 1), ("log.retention.hours", 9)]
         .map(|(key, value)| (key.to_owned(), scenarios_file::ConfigValue::Integer(value)));
     for seed in 0..20 {
@@ -100,7 +100,8 @@ fn a_draw_keeps_a_teams_settings_and_then_allows_their_losses() {
             text.contains("\"min.insync.replicas\" = 1") && text.matches("min.insync.replicas").count() == 1,
             "{text}"
         );
-        assert!(!text.contains("\"retention.ms") && scenario.expect.allowed == Allowed::Counted, "{text}");
+        assert!(!text.contains("\"retention.ms") && scenario.expect.allowed == Allowed::NoLoss, "{text}");
+        assert!(scenario.topics.iter().all(|topic| topic.replication_factor == 3), "{text}");
     }
 }
 

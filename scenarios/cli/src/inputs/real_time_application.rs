@@ -48,6 +48,7 @@ pub(crate) struct Request<'a> {
     /// The default of `--time-limit`.
     pub(crate) time_limit: Duration,
     pub(crate) keeps_workloads: bool,
+    pub(crate) is_hunt: bool,
 }
 
 impl Request<'_> {
@@ -66,7 +67,8 @@ impl Request<'_> {
         if settings.broker.kafka.is_some() || settings.broker.derive_facts {
             return Err(Error::usage("--kafka and --derive-facts do not apply in real time; use `run` or `hunt`"));
         }
-        Settings::read(settings)?.apply(self.scenario.unwrap_or("serve"), &mut scenario, None)?;
+        let settings = if self.is_hunt { Settings::read_for_hunt(settings, None) } else { Settings::read(settings) };
+        settings?.apply(self.scenario.unwrap_or("serve"), &mut scenario, None)?;
 
         let service = Service {
             port: 0,

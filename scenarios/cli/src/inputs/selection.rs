@@ -14,7 +14,10 @@ pub(crate) fn load_scenario(named: &str, color: bool) -> Result<Loaded> {
 
 pub(crate) fn load_scenario_for(clients: ClientKind, named: &str, color: bool) -> Result<Loaded> {
     if !is_file(named) {
-        if let Some(found) = scenarios_file::find(named) {
+        if let Some(mut found) = scenarios_file::find(named) {
+            if clients != ClientKind::Own {
+                found.scenario.expect.forbid_losses();
+            }
             return checked(found, color);
         }
         let hint =

@@ -29,7 +29,17 @@ impl Settings {
 
     /// The brokers in the application's Compose file count as one more file of `--config`.
     pub(crate) fn read_for(args: &SettingArgs, application: Option<&Application>) -> Result<Self> {
-        let (mut overrides, mut flags) = (Overrides::default(), Vec::new());
+        Self::read_into(Overrides::default(), args, application)
+    }
+
+    /// Like [`Self::read_for`], with the replication of production unless the user states other values.
+    pub(crate) fn read_for_hunt(args: &SettingArgs, application: Option<&Application>) -> Result<Self> {
+        let has_compose_brokers = application.is_some_and(|application| application.compose.cluster.is_some());
+        Self::read_into(Overrides::for_hunt(usize::from(has_compose_brokers)), args, application)
+    }
+
+    fn read_into(mut overrides: Overrides, args: &SettingArgs, application: Option<&Application>) -> Result<Self> {
+        let mut flags = Vec::new();
         for assignment in &args.set {
             overrides.set(assignment).map_err(|why| refuse("--set", &[why], Error::Usage))?;
             flags.extend(["--set".to_owned(), assignment.clone()]);
@@ -96,6 +106,9 @@ impl Settings {
         // The user cannot change the settings of the catalog's scenarios.
         let earlier =
             if super::selection::is_file(named) { Vec::new() } else { scenarios_file::config_warnings(scenario) };
+        if !super::selection::is_file(named) && !self.overrides.is_empty() {
+            scenario.expect.forbid_losses();
+        }
         let mut warnings = self.overrides.apply(scenario);
         warnings.extend(self.overrides.apply_to_clients(scenario).map_err(|why| refuse(named, &[why], Error::Usage))?);
         let assumed =

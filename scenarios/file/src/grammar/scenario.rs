@@ -186,7 +186,7 @@ pub struct Expect {
     /// is a violation.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub by: BTreeMap<SimDuration, Predicate>,
-    /// How to treat losses that Kafka documents as possible with this configuration.
+    /// Which findings pass if Kafka documents them as possible with this configuration.
     pub allowed: Allowed,
     /// The time from the end of the faults until all replicas must be in sync. By default, the run waits for as long as
     /// the replicas make progress.
@@ -199,6 +199,32 @@ pub struct Expect {
     pub at_most: BTreeMap<String, crate::Limit>,
 }
 
+impl Expect {
+    /// Allows the losses that Kafka documents, for a run that tests a broker. A stricter choice of the file remains.
+    pub fn allow_losses(&mut self) {
+        if self.allowed == Allowed::NoLoss {
+            self.allowed = Allowed::Counted;
+        }
+    }
+
+    /// Withdraws the permission to lose records, for a built-in scenario that tests the user's settings or application.
+    pub fn forbid_losses(&mut self) {
+        if self.allowed == Allowed::Counted {
+            self.allowed = Allowed::NoLoss;
+        }
+    }
+
+    /// Whether the scenario permits lost acknowledged records, by `allowed` or by a limit on their number.
+    #[must_use]
+    pub fn allows_losses(&self) -> bool {
+        match self.allowed {
+            Allowed::Counted => true,
+            Allowed::NoLoss => matches!(self.at_most.get("lost"), Some(crate::Limit::Count(1..))),
+            Allowed::None | Allowed::StaleReads => false,
+        }
+    }
+}
+
 impl Default for Expect {
     fn default() -> Self {
         Expect {
@@ -206,7 +232,7 @@ impl Default for Expect {
             checks: Vec::new(),
             marks: Vec::new(),
             by: BTreeMap::new(),
-            allowed: Allowed::Counted,
+            allowed: Allowed::NoLoss,
             converges_within: None,
             at_most: BTreeMap::new(),
         }
@@ -225,16 +251,18 @@ pub enum ExpectedVerdict {
     Inconclusive,
 }
 
-/// How to treat a loss that Kafka documents as possible with the configuration of the run.
+/// Which findings pass if Kafka documents them as possible with the configuration of the run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Allowed {
-    /// The report lists the loss.
-    #[default]
+    /// All findings pass, including lost records. The report counts them.
     Counted,
-    /// The loss is a violation.
+    /// A lost acknowledged record is a violation, unless `at-most.lost` permits it. Other findings pass, such as
+    /// duplicates without idempotence.
+    #[default]
+    NoLoss,
+    /// No finding passes.
     None,
-    /// The loss is a violation. Stale responses from a deposed leader or coordinator remain allowed, because no setting
-    /// prevents them.
+    /// Only stale responses from a deposed leader or coordinator pass, because no setting prevents them.
     StaleReads,
 }

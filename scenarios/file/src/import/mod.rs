@@ -6,4 +6,5 @@ mod crash_flags;
 pub(crate) mod described_cluster;
 pub(crate) mod overrides;
 pub(crate) mod properties;
+mod replication;
 mod size_keys;

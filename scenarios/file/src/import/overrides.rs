@@ -4,6 +4,7 @@
 
 use super::client_settings;
 use super::described_cluster::is_simulated;
+use super::replication;
 use super::size_keys::Size;
 use crate::grammar::cluster::Config;
 use crate::grammar::cluster::given_settings::Given;
@@ -27,10 +28,35 @@ pub struct Overrides {
     /// All keys to which the files give a value.
     file_keys: Vec<String>,
     has_file: bool,
+    /// In a hunt, the number of leading files that describe a laptop.
+    laptops: Option<usize>,
     assumptions: Vec<Assumption>,
 }
 
 impl Overrides {
+    /// The settings of a hunt, whose topics get three replicas and a minimum ISR of 2 unless the user states other
+    /// values. The first `laptops` files of [`Self::add_files`] state none.
+    pub fn for_hunt(laptops: usize) -> Self {
+        Overrides { laptops: Some(laptops), ..Overrides::default() }
+    }
+
+    /// Whether the user has given no setting.
+    pub fn is_empty(&self) -> bool {
+        !self.has_file
+            && self.nodes.is_empty()
+            && self.topics.is_empty()
+            && self.clients.is_empty()
+            && self.sizes.is_empty()
+    }
+
+    /// The number of replicas in a hunt. `factor` is the value of `default.replication.factor` in a file.
+    fn replicas(&self, factor: Option<String>) -> u32 {
+        let of_topics =
+            self.sizes.iter().rev().find_map(|size| if let Size::Replicas(count) = size { Some(*count) } else { None });
+        let stated = self.nodes.get(replication::FACTOR).map(ToString::to_string).or(factor);
+        stated.and_then(|text| text.trim().parse().ok()).or(of_topics).unwrap_or(replication::REPLICAS)
+    }
+
     /// Adds one `KEY=VALUE`. A key of brokers applies to all nodes, one of topics to all topics, and one of clients to the workloads.
     pub fn set(&mut self, assignment: &str) -> Result<(), String> {
         let (name, value) = assignment.split_once('=').ok_or("expected KEY=VALUE: min.insync.replicas=2")?;
@@ -72,6 +98,13 @@ impl Overrides {
     /// name all keys by what happened to them. Values that are left out may be passwords, so they are neither printed nor stored.
     pub fn add_files(&mut self, files: &[(&str, &[u8])]) -> Result<Vec<String>, String> {
         let mut found = super::broker_configs::read_all(files, check_is_for_nodes)?;
+        if let Some(laptops) = self.laptops {
+            found.ignore_replication(laptops);
+            let stated = found.listed();
+            let mut defaults = replication::defaults(self.replicas(stated.get(replication::FACTOR).cloned()));
+            defaults.retain(|key, _| !stated.contains_key(key) && !self.nodes.contains_key(key));
+            self.nodes.extend(defaults);
+        }
         let merged = found.merged(&|key| is_simulated(key) && !self.nodes.contains_key(key.name))?;
         let properties = merged.shown;
         let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
@@ -199,6 +232,14 @@ impl Overrides {
     pub fn apply(&self, scenario: &mut Scenario) -> Vec<String> {
         let mut lines: Vec<String> = self.sizes.iter().filter_map(|size| size.apply(scenario)).collect();
         self.describe(&mut scenario.cluster.given);
+        if self.laptops.is_some() {
+            let cluster = &mut scenario.cluster;
+            let replicas = self.replicas(cluster.config.get(replication::FACTOR).map(ToString::to_string));
+            cluster.brokers = cluster.brokers.max(replicas.min(replication::REPLICAS));
+            for (key, value) in replication::defaults(replicas) {
+                cluster.config.entry(key).or_insert(value);
+            }
+        }
         if self.has_file {
             scenario.adopt_cluster(&self.nodes);
             self.use_default_sizes(scenario);
@@ -316,6 +357,34 @@ mod tests {
         assert_eq!((scenario.topics[0].partitions, scenario.topics[0].replication_factor), (1, 1));
         for config in [&scenario.cluster.config, &scenario.topics[0].config] {
             assert_eq!(config["min.insync.replicas"], ConfigValue::Integer(1));
+        }
+    }
+
+    #[test]
+    fn a_hunt_has_three_replicas_and_a_minimum_of_two_unless_the_user_states_others() {
+        let laptop = "default.replication.factor=1\nmin.insync.replicas=1\noffsets.topic.replication.factor=1";
+        for (laptops, files, set, expected) in [
+            (0, &[][..], None, (3, "2", 3)),
+            (0, &["node.id=1"], None, (3, "2", 3)),
+            (1, &[laptop], None, (3, "2", 3)),
+            (0, &[laptop], None, (1, "1", 1)),
+            (1, &[laptop, "min.insync.replicas=1"], None, (3, "1", 3)),
+            (1, &[laptop], Some("min.insync.replicas=3"), (3, "3", 3)),
+            (1, &[laptop], Some("replication.factor=1"), (1, "1", 1)),
+        ] {
+            let mut scenario: Scenario = "name = 't'\ncluster.brokers = 1\ntopic = [{ name = 'a' }]".parse().unwrap();
+            let mut overrides = Overrides::for_hunt(laptops);
+            set.iter().for_each(|assignment| overrides.set(assignment).unwrap());
+            if !files.is_empty() {
+                overrides.add_files(&Vec::from_iter(files.iter().map(|text| ("", text.as_bytes())))).unwrap();
+            }
+            overrides.apply(&mut scenario);
+
+            let Scenario { cluster, topics, .. } = scenario;
+            let minimum = cluster.config["min.insync.replicas"].to_string();
+            let found = (topics[0].replication_factor, minimum.as_str(), cluster.offsets_replicas());
+            assert_eq!(found, expected, "{files:?} {set:?}");
+            assert_eq!(cluster.config[replication::FACTOR], ConfigValue::Integer(expected.0.into()));
         }
     }
 

@@ -376,7 +376,12 @@ fn read_expect<'a>(value: &Value<'a>, run: &Run, references: &References<'a>) ->
     });
     let by = fields.or("by", BTreeMap::new(), |value| read_by(value, run, references));
     let allowed = fields.or("allowed", defaults.allowed, |value| {
-        value.choice(&[("counted", Allowed::Counted), ("none", Allowed::None), ("stale-reads", Allowed::StaleReads)])
+        value.choice(&[
+            ("counted", Allowed::Counted),
+            ("no-loss", Allowed::NoLoss),
+            ("none", Allowed::None),
+            ("stale-reads", Allowed::StaleReads),
+        ])
     });
     let converges_within = fields.get("converges-within").and_then(|value| value.parse());
     let at_most = fields.or("at-most", BTreeMap::new(), crate::grammar::limits::read_limits);

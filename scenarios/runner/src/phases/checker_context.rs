@@ -16,7 +16,8 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule, behavior: &Behav
     Context {
         defaults: partition(scenario, None),
         allowed: match scenario.expect.allowed {
-            FileAllowed::Counted => Allowed::Counted,
+            FileAllowed::NoLoss if !scenario.expect.allows_losses() => Allowed::NoLoss,
+            FileAllowed::NoLoss | FileAllowed::Counted => Allowed::Counted,
             FileAllowed::None => Allowed::None,
             FileAllowed::StaleReads => Allowed::StaleReads,
         },

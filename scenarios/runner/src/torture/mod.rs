@@ -16,7 +16,7 @@ use broker_env::{SharedEnv, TokioEnv, watch};
 use broker_security::{ClientSettings, Connector};
 use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, TopicId, TopicIdPartition, TopicName};
-use checker::{Context, History, PartitionRules, SimTime, TransactionVersion, WhiteBox};
+use checker::{Allowed, Context, History, PartitionRules, SimTime, TransactionVersion, WhiteBox};
 use rand_core::Rng;
 use scenarios_file::{Isolation, Scenario, Workload};
 use std::collections::{BTreeMap, BTreeSet};
@@ -159,6 +159,7 @@ impl<'a> Torture<'a> {
             transaction_version: TransactionVersion(u8::try_from(client.transaction_version()).unwrap_or(0)),
             nodes: cluster.nodes.keys().map(|node| (*node, format!("broker-{node}"))).collect(),
             conserved_total: totals.reduce(|a, b| a + b),
+            allowed: Allowed::NoLoss,
             ..Context::default()
         };
         Ok(Torture { env, watch, scene, stop, client, scenario, context })

@@ -254,26 +254,6 @@ fn a_gate_checks_the_rest_of_a_run_that_fail_fast_would_end() {
 }
 
 #[test]
-#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
-fn a_hunt_names_the_faults_that_its_cluster_rules_out() {
-    let user = user("", COPIES_ALL);
-    let hunt = format!("hunt one.toml --runs 1 {TOPICS} {COPIES} --records 20 -- sh app.sh");
-    let leaders = "Changes of the leader were not searched, because in and out have only one replica.";
-    user.sees(&hunt, 0, &[leaders, "Power losses of brokers were not searched", "--set replication.factor=3"]);
-    assert_eq!(statuses(&user.json(&hunt), "power-loss"), ["not-checked"]);
-
-    // The advice works on a cluster whose file leaves the number of replicas to Kafka's default.
-    user.write("server.properties", "node.id=1\nmin.insync.replicas=1");
-    let searches = |flags: &str| {
-        let hunt = format!("hunt --runs 1 --topic in --config server.properties {flags} -- sh -c");
-        let mut trial = user.command(&hunt);
-        let printed = trial.arg("timeout 20 ./copy; true").output().unwrap().stdout;
-        String::from_utf8(printed).unwrap().matches("were not searched").count()
-    };
-    assert_eq!([searches(""), searches("--set replication.factor=3 --set min.insync.replicas=2")], [2, 0]);
-}
-
-#[test]
 fn a_campaign_names_the_runs_that_its_time_has_left_out() {
     let user = User::new();
     for words in ["explore tiny.toml --runs 99999 --time 1s --jobs 1 --out o", "merge o"] {

@@ -73,6 +73,7 @@ fn a_loss_does_not_excuse_the_new_leaders_records_at_the_same_offsets() {
     let mut run = Recording::of(
         r#"
 name = "unclean-election"
+expect.allowed = "counted"
 cluster = { config = { "unclean.leader.election.enable" = true, "broker.session.timeout.ms" = 3000 } }
 run = { duration = "50s" }
 topic = [{ name = "t" }]
@@ -102,6 +103,7 @@ fn a_loss_does_not_explain_any_sum_of_balances() {
     let mut run = Recording::of(
         r#"
 name = "transfers-and-power-loss"
+expect.allowed = "counted"
 disk = { write-back = "3s..4s" }
 run = { duration = "20s" }
 topic = [{ name = "accounts", partitions = 3 }]

@@ -17,6 +17,7 @@ const CASES: u32 = 40;
 /// All producers are idempotent, so no record is in a log twice. Each topic has a second reader.
 const CLUSTER: &str = r#"
 name = "random-edits"
+expect.allowed = "counted"
 disk = { write-back = "3s..4s" }
 run = { duration = "20s" }
 workload = [

@@ -14,6 +14,7 @@ pub use source::Hunt;
 use super::corpus::Guide;
 use crate::baseline::KnownFailures;
 use crate::record::{Done, Ending, Record};
+use crate::swarm::faults::last_replica::{self, Weakness};
 use scenarios_application::{AFTER_FAILURE, Finished, Goal, MAX_TIME_LIMIT};
 use scenarios_file::{Action, ClientKind, OUTSIDE_ACTIONS, Scenario, SimDuration, Step};
 use scenarios_runner::phases::Options;
@@ -182,6 +183,9 @@ impl Hunter {
         let mut scenario = Scenario { steps, nemesis: Vec::new(), ..self.base.scenario.clone() };
         (scenario.run.duration, scenario.run.seed) = (scenario.run.duration.max(DURATION), Some(seed));
         scenario.expect.marks.clear();
+        if faults::cluster::weaknesses(&scenario).contains(&Weakness::LowMinimum) {
+            last_replica::shorten_write_back(&mut scenario);
+        }
         let file = self.folder(seed).join(SCENARIO);
         RunSpec { clients, bug: self.base.bug, ..RunSpec::new(&file.to_string_lossy(), scenario, seed) }
     }

@@ -132,6 +132,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+fn is_power_loss(step: &Step) -> bool {
+    matches!(step.action, Action::PowerLoss(_))
+}
+
 fn subject_of(hunter: &Hunter, without_faults: &Finished) -> Subject {
     let mut system = System { conversations: without_faults.conversations.clone(), ..System::default() };
     if let ClientSpec::Simulated(application) = &hunter.base.clients {
@@ -143,7 +147,8 @@ fn subject_of(hunter: &Hunter, without_faults: &Finished) -> Subject {
     }
 
     let Scenario { name, mut cluster, topics, run, .. } = hunter.base.scenario.clone();
-    cluster.config.retain(|key, _| ["min.insync.replicas", "remote.log.storage.system.enable"].contains(&key.as_str()));
+    let relevant = ["min.insync.replicas", "unclean.leader.election.enable", "remote.log.storage.system.enable"];
+    cluster.config.retain(|key, _| relevant.contains(&key.as_str()));
     let mut scenario = Scenario { name, cluster, topics, ..Scenario::default() };
     scenario.run.duration = run.duration.max(DURATION);
 
@@ -196,8 +201,7 @@ impl FaultyRuns {
         let subject = subject_of(&hunter, without_faults);
         let others = hunter.with_other_traffic(&without_faults.profile);
         let spared = subject.spares_offset_fetch().then(|| NotSearched.decisive(SPARED.to_owned()));
-        let mut unsearched = super::faults::cluster::unsearched(&subject.scenario, &without_faults.report.timeline);
-        unsearched.extend(of_threads.into_iter().chain(spared).chain(others.as_ref().err().cloned()));
+        let unsearched = of_threads.into_iter().chain(spared).chain(others.as_ref().err().cloned()).collect();
         let kinds = schedule::kinds(&subject);
 
         let lane = |hunter, subject| Lane { hunter, subject, unreported: Mutex::default() };
@@ -229,7 +233,7 @@ impl FaultyRuns {
         let mut steps = kept.steps;
         let more = schedule::steps(seed, seed >> 32, subject);
 
-        let loses_pages = steps.iter().chain(&more).any(|step| matches!(step.action, Action::PowerLoss(_)));
+        let loses_pages = steps.iter().chain(&more).any(is_power_loss);
         let has_room = steps.len() < hunter.base.scenario.steps.len() + MAX_VARIED_STEPS;
         if has_room && !loses_pages && !more.iter().any(|step| hunter.may_end_command(step)) {
             steps.extend(more.into_iter().map(|step| Step { required: false, ..step }));
@@ -276,17 +280,26 @@ impl FaultyRuns {
         let lane = &self.lanes[schedule::traffic(turn, self.lanes.len())];
         let Some(subject) = lane.subject() else { return lane.without_faults() };
 
+        // Without eligible leader replicas, safe settings survive a power loss only if the other brokers stay in sync.
+        let drawn = schedule::steps(seed, turn, subject);
+        let loses_pages = drawn.iter().any(is_power_loss);
         let mut steps = scenarios_runner::phases::schedule(scenario, seed).written_into(scenario).steps;
+        if loses_pages {
+            steps.clear();
+        }
         if !steps.is_empty() {
             let trigger = Trigger::At(scenario.run.duration);
             let action = Action::Heal(NoArguments {});
             steps.push(Step { trigger, action, required: false });
         }
-        steps.extend(schedule::steps(seed, turn, subject));
+        steps.extend(drawn);
         if self.delays_threads {
             steps.extend(schedule::thread_delays(seed, turn));
         }
-        if scenario.cluster.software.has_upgrade() && !scenario.actions().any(|action| action.is_upgrade()) {
+        if scenario.cluster.software.has_upgrade()
+            && !loses_pages
+            && !scenario.actions().any(|action| action.is_upgrade())
+        {
             steps.extend(schedule::upgrade(seed, subject));
         }
         steps.iter_mut().for_each(|step| step.required = false);

@@ -14,7 +14,7 @@ pub(crate) const CRASHES: [[u32; 2]; DIRECTED] = [[1, 12], [2, 24], [3, 18], [1,
 pub fn kafka_scenarios(software: &Software) -> Vec<Named> {
     let named = |name: &str| {
         let scenario = scenarios_file::find(name).expect("a test finds each").scenario;
-        Named { scenario, named: name.to_owned(), flags: Vec::new() }.on(software)
+        Named::for_broker(name, scenario).on(software)
     };
     names().map(named).filter(|named| scenarios_spec::refusals(software, &named.scenario).is_empty()).collect()
 }

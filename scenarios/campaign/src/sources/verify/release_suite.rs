@@ -120,7 +120,7 @@ impl ReleaseSuite {
         for (_, name) in &runs {
             scenarios.entry(name.clone()).or_insert_with(|| {
                 let scenario = scenarios_file::find(name).expect("it was listed").scenario;
-                Named { scenario, named: name.clone(), flags: Vec::new() }.on(software)
+                Named::for_broker(name, scenario).on(software)
             });
         }
         let all = scenarios.len();

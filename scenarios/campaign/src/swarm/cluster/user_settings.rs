@@ -1,21 +1,95 @@
 //! A team's own cluster in a draw. Nothing that is drawn overrides its settings, or the defaults that it leaves to Kafka.
+//!
+//! Such a draw allows no loss, so it has only faults that safe settings survive on every supported version of Kafka:
+//! either no broker loses its page cache, or the faults are one sequence of [`last_replica`].
 
 use super::settings;
-use scenarios_file::{Action, Allowed, Config, ConfigScope, Scenario, config_keys};
+use crate::swarm::faults::last_replica::{self, Weakness};
+use crate::swarm::random::Dice;
+use crate::swarm::safety::Safety;
+use scenarios_file::{Action, Allowed, Config, ConfigScope, Heal, Scenario, SimDuration, Step, Trigger, config_keys};
+
+/// The replication factor of topics, unless the settings have `default.replication.factor`.
+const REPLICAS: u32 = 3;
+/// Kafka's default of `broker.session.timeout.ms`.
+const SESSION_MS: u32 = 9000;
+/// The time in which clients find a new leader and write to it.
+const WRITES_MS: u64 = 5000;
+
+fn number(kept: &Config, key: &str) -> Option<u32> {
+    kept.get(key)?.to_string().parse().ok()
+}
 
 /// Whether only topics have this key, so that a cluster has no value for it.
 fn is_only_of_topics(name: &str) -> bool {
     config_keys(ConfigScope::Topic).any(|key| key.name == name && !key.broker_keys.contains('.'))
 }
 
-/// Without any `kept` setting, there is no such cluster.
-pub(crate) fn apply(scenario: &mut Scenario, kept: &Config) {
+/// Gives a draw the `kept` settings, if there are any. `None` if safe settings could lose records in the draw.
+pub(crate) fn apply(mut scenario: Scenario, kept: &Config, dice: &mut Dice) -> Option<Scenario> {
     if kept.is_empty() {
-        return;
+        return Some(scenario);
     }
-    // A draw allows no loss only because of the settings that it has chosen.
-    crate::swarm::expect(scenario, Allowed::Counted);
+    let safety = Safety::of(&scenario).filter(|safety| !safety.allows_losses())?;
+    let replicas = number(kept, "default.replication.factor").unwrap_or(REPLICAS);
+    if scenario.cluster.brokers < replicas.max(REPLICAS) {
+        return None;
+    }
 
+    if !scenario.actions().all(|action| Safety::KeptPages.permits_action(action, &scenario.cluster)) {
+        // Without a quorum, the controller would fence no broker.
+        if scenario.cluster.is_combined() {
+            return None;
+        }
+        replace_faults(&mut scenario, kept, dice);
+    }
+    scenario.tags.retain(|tag| tag != safety.tag());
+    scenario.tags.push(Safety::KeptPages.tag().to_owned());
+
+    // Before transaction version 2, a late request can tear a transaction, whatever the settings are (KAFKA-17754).
+    if scenario.workloads.iter().any(|workload| workload.transactional().is_some()) {
+        scenario.steps.retain(|step| step.action.word() != "delay-request");
+        scenario.nemesis.retain(|rule| rule.pool().word != "delay-request");
+    }
+    set_replicas(&mut scenario, replicas);
+    adopt(&mut scenario, kept);
+    crate::swarm::faults::drop_idle_nemeses(&mut scenario);
+    crate::swarm::expect(&mut scenario, Allowed::NoLoss);
+    Some(scenario)
+}
+
+fn replace_faults(scenario: &mut Scenario, kept: &Config, dice: &mut Dice) {
+    let session = u64::from(number(kept, "broker.session.timeout.ms").unwrap_or(SESSION_MS));
+    let first = dice.between(1000, 4000);
+    let second = first + session + WRITES_MS;
+    let down = SimDuration::from_millis(session + WRITES_MS + dice.between(500, 4000));
+
+    let stages = dice.of([Weakness::LowMinimum, Weakness::UncleanElection]).stages(down);
+    scenario.steps.clear();
+    for (at, actions) in [first, second].map(SimDuration::from_millis).into_iter().zip(stages) {
+        let steps = actions.into_iter().map(|action| Step { trigger: Trigger::At(at), action, required: false });
+        scenario.steps.extend(steps);
+    }
+    scenario.nemesis.clear();
+    scenario.run.heal = Heal::All;
+    scenario.run.duration = SimDuration::from_millis(second + session + WRITES_MS);
+    last_replica::shorten_write_back(scenario);
+}
+
+fn set_replicas(scenario: &mut Scenario, replicas: u32) {
+    let created = scenario.steps.iter_mut().filter_map(|step| match &mut step.action {
+        Action::CreateTopic(topic) => Some(topic),
+        _ => None,
+    });
+    for topic in scenario.topics.iter_mut().chain(created).filter(|topic| topic.replication_factor != replicas) {
+        topic.replication_factor = replicas;
+        topic.replicas.clear();
+    }
+    let shrinks = |action: &Action| matches!(action, Action::Reassign(to) if to.replicas.len() < replicas as usize);
+    scenario.steps.retain(|step| !shrinks(&step.action));
+}
+
+fn adopt(scenario: &mut Scenario, kept: &Config) {
     let of_steps = scenario.steps.iter_mut().filter_map(|step| match &mut step.action {
         Action::AlterConfig(change) => Some(&mut change.config),
         Action::CreateTopic(topic) => Some(&mut topic.config),

@@ -2,6 +2,7 @@
 
 pub(crate) mod edge_cases;
 pub(crate) mod internal_topics;
+pub(crate) mod last_replica;
 pub(crate) mod permanent;
 pub(crate) mod sequences;
 pub(crate) mod thread_delays;

@@ -25,9 +25,12 @@ const MAX_RUNS: u64 = 100_000;
 /// The default time limit of one run in real time.
 const RUN_TIME: Duration = Duration::from_secs(120);
 
-const HELP: &str = "Each run uses a fresh cluster. With --copies, --feed or services, the faults include killing and
-restarting the application. The application may then also exit after a fatal Kafka error, and is
-restarted.
+const HELP: &str =
+    "Each run uses a fresh cluster. Topics get three replicas and min.insync.replicas=2, unless --config,
+--set or the scenario states other values. A lost acknowledged record fails the hunt.
+
+With --copies, --feed or services, the faults include killing and restarting the application. The
+application may then also exit after a fatal Kafka error, and is restarted.
 
 Examples:
   trial hunt --copies orders:invoices -- python billing.py
@@ -174,7 +177,7 @@ fn simulated(args: &HuntArgs, common: &Common) -> Result<(Scenario, ClientSpec)>
     };
     let named = args.scenario.as_deref().unwrap_or("hunt");
     simulated_application::adapt(&mut scenario, named, &application, common)?;
-    Settings::read_for(&args.settings, Some(&application))?.apply(named, &mut scenario, None)?;
+    Settings::read_for_hunt(&args.settings, Some(&application))?.apply(named, &mut scenario, None)?;
 
     simulated_application::mark_complete(&mut application);
     application.signal = watch_signals();
@@ -190,6 +193,7 @@ fn in_real_time(args: &HuntArgs, common: &Common) -> Result<(Scenario, ClientSpe
         check: programs.check.line.as_deref(),
         time_limit: RUN_TIME,
         keeps_workloads: false,
+        is_hunt: true,
     };
     let Prepared { scenario, service } = request.prepare(common)?;
     let command = Some(Command { words: command.clone(), prints_to: Destination::Own });

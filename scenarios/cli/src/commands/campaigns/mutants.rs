@@ -117,7 +117,7 @@ fn scenarios(args: &MutantsArgs, settings: &Settings, common: &Common) -> Result
         let mut scenario = load_scenario(named, common.is_colored())?.scenario;
         settings.apply(named, &mut scenario, None)?;
         if all.iter().all(|earlier| earlier.named != *named) {
-            all.push(Named { scenario, named: named.clone(), flags: Vec::new() });
+            all.push(Named::for_broker(named, scenario));
         }
     }
     Ok(all)

@@ -100,6 +100,7 @@ pub(crate) fn serve(args: &ServeArgs, common: &Common) -> Result<Requirements> {
         check: args.check.line.as_deref(),
         time_limit: if has_command { COMMAND_TIME } else { MAX_TIME_LIMIT },
         keeps_workloads: args.open && !has_command && !args.application.has_input(),
+        is_hunt: false,
     };
     let Prepared { scenario, mut service } = request.prepare(common)?;
     let bug = selected_bug(args.bug.as_deref())?;

@@ -85,8 +85,18 @@ impl Found {
         Ok(self)
     }
 
+    /// Replaces the replication settings in the first `laptops` files by those that the other files state, if any.
+    pub(crate) fn ignore_replication(&mut self, laptops: usize) {
+        let others = self.nodes.iter().filter(|node| node.file >= laptops).flat_map(|node| node.properties.clone());
+        let stated: Properties = others.filter(|(key, _)| super::replication::is_key(key)).collect();
+        for node in self.nodes.iter_mut().filter(|node| node.file < laptops) {
+            node.properties.retain(|key, _| !super::replication::is_key(key));
+            node.properties.extend(stated.clone());
+        }
+    }
+
     /// Each key that any node has, with one of its values.
-    fn listed(&self) -> Properties {
+    pub(crate) fn listed(&self) -> Properties {
         let of_nodes = self.nodes.iter().flat_map(|node| node.properties.iter().chain(&node.dynamic));
         of_nodes.chain(&self.cluster_wide).map(|(key, value)| (key.clone(), value.clone())).collect()
     }

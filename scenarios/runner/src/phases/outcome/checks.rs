@@ -7,7 +7,9 @@ use crate::phases::clients::{Clients, Judged, Seen};
 use crate::phases::evidence::Evidence;
 use crate::phases::judge_failures;
 use crate::phases::options::Options;
-use checker::{CheckOutcome, CheckResult, Harmed, History, Progress, RequirementKind, Requirements, SimTime, cite};
+use checker::{
+    CheckInfo, CheckResult, Harmed, History, Progress, Reason, RequirementKind, Requirements, SimTime, cite,
+};
 use reports::Assumption;
 use reports::account::{Entry, Kind};
 use scenarios_file::{EventKind, NamedMark, Scenario, Workload};
@@ -29,7 +31,8 @@ pub(super) struct CheckedRun {
     /// Sorted by id.
     pub(super) checks: Vec<CheckResult>,
     pub(super) requirements: Requirements,
-    /// Whether a check of the cluster found a violation. The checks of an application do not count.
+    /// Whether a check of the cluster found a violation that Kafka does not document. The checks of an application do
+    /// not count.
     pub(super) cluster_failed: bool,
     /// How often the run reached each coverage point.
     pub(super) marks: BTreeMap<String, u64>,
@@ -88,9 +91,12 @@ pub(super) fn check_run(
     checks.extend(of_failures);
 
     // Clients are not blamed for what a broken cluster did to them.
-    let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
+    let cluster_failed = checks.iter().flat_map(|check| &check.violations).any(|found| Reason::of(found).is_none());
     let seen = Seen { history: &history, details: &details, ctx: &evidence.context };
     let of_clients: Judged = clients.judge(&seen, cluster_failed);
+    if !scenario.expect.allows_losses() {
+        add_replaced_records(&mut checks, &seen);
+    }
     checks.extend(of_clients.checks);
     let (of_threads, about_agent) = evidence.shared.threads(|threads| (threads.check(), threads.assumptions()));
     checks.extend(of_threads);
@@ -126,6 +132,16 @@ pub(super) fn check_run(
         remarks: [of_clients.lines, omissions, tolerated, unobservable].concat(),
         caveats: of_clients.caveats,
         assumptions: of_clients.assumptions.into_iter().chain(about_agent).collect(),
+    }
+}
+
+/// Fails `lost-write` for acknowledged records that a broker took for retries. The history has only one send for each
+/// sequence number, so the checker cannot find these records.
+fn add_replaced_records(checks: &mut [CheckResult], seen: &Seen<'_>) {
+    let Some(info) = CheckInfo::find("lost-write") else { return };
+    let Some(check) = checks.iter_mut().find(|check| check.id == info.id) else { return };
+    for entry in seen.replaced_records() {
+        check.violate(info.guarantee, vec![entry.sentence], None);
     }
 }
 

@@ -89,9 +89,7 @@ pub(super) fn assemble(
 
     // Each of these explanations is more specific than the one before it.
     if options.bug.is_none() {
-        if run.cluster_failed
-            && let Some(known) = known_without_bug(report)
-        {
+        if let Some(known) = known_without_bug(report, run.cluster_failed) {
             report.known = known;
         }
         if let Some(limit) = reports::known_limit(report) {
@@ -141,7 +139,7 @@ fn without_upgrade(scenario: &Scenario) -> Option<String> {
 }
 
 /// Why a failure needs no bug of the broker.
-fn known_without_bug(report: &RunReport) -> Option<String> {
+fn known_without_bug(report: &RunReport, cluster_failed: bool) -> Option<String> {
     if let Some(rule) = reports::documented_rule(report) {
         return Some(format!("Yes, {rule}"));
     }
@@ -149,7 +147,7 @@ fn known_without_bug(report: &RunReport) -> Option<String> {
         .violations
         .iter()
         .all(|one| reports::is_general(&one.check) && one.check != "no-panic" && reports::group_of(one).is_none());
-    (is_stuck && report.account().worst(Kind::FullDisks).is_some())
+    (cluster_failed && is_stuck && report.account().worst(Kind::FullDisks).is_some())
         .then(|| "Yes, a cluster stops working when its disks are full.".to_owned())
 }
 

@@ -1,65 +1,42 @@
-//! The faults of the cluster in a hunt. They come from the swarm and its storms, and none loses a record with `acks=all`.
+//! The faults of the cluster in a hunt. They come from the swarm and its storms, and none loses a record with three
+//! replicas, `acks=all` and a minimum ISR of 2.
 
 use super::application::kill;
 use super::durations::{FAILOVER, SHORT};
 use super::timing::{Draw, Episode, Moment, WORK, WRITES};
 use crate::steps::{self, node_down, node_fault};
+use crate::swarm::faults::last_replica::Weakness;
 use crate::swarm::faults::transient;
 use crate::swarm::stress::Aimed;
-use broker_wire::ApiKey::EndTxn;
-use reports::text::{counted, list};
-use reports::{Assumption, AssumptionKind, Timeline};
+use broker_wire::ApiKey::{EndTxn, Produce};
 use scenarios_file::{Action, Cost, NodeDown, Scenario, Step, Target};
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The most faults of the cluster in one run.
 const MOST: u64 = 4;
-/// A sentence names at most this many topics.
-const NAMED_TOPICS: usize = 5;
-
-/// Whether each acknowledged record is on two brokers, so that one of them may lose its page cache.
-fn is_replicated(scenario: &Scenario) -> bool {
-    const MINIMUM: &str = "min.insync.replicas";
-    let is_enough = |value: Option<&scenarios_file::ConfigValue>| value.is_some_and(|value| value.to_string() != "1");
-    let default = scenario.cluster.config.get(MINIMUM);
-    scenario.cluster.brokers >= 3
-        && is_enough(default)
-        && scenario
-            .topics
-            .iter()
-            .all(|topic| topic.replication_factor >= 3 && is_enough(topic.config.get(MINIMUM).or(default)))
-}
-
-/// The faults that this cluster rules out, each with the settings that allow it. `without_faults` shows the topics of the application.
-pub(crate) fn unsearched(scenario: &Scenario, without_faults: &Timeline) -> Vec<Assumption> {
-    let single = without_faults.context.partitions.iter().filter(|(_, rules)| rules.replication_factor == 1);
-    let topics: BTreeSet<&str> =
-        single.filter_map(|(partition, _)| without_faults.topics.get(&partition.topic)).map(String::as_str).collect();
-    let topics: Vec<String> = topics.into_iter().filter(|name| !name.starts_with("__")).map(str::to_owned).collect();
-
-    let brokers = if scenario.cluster.brokers < 3 { "a scenario with three brokers, and " } else { "" };
-    let mut sentences = Vec::new();
-    if !topics.is_empty() {
-        let subject = if topics.len() > NAMED_TOPICS { counted(topics.len() as u64, "topic") } else { list(&topics) };
-        let verb = if topics.len() == 1 { "has" } else { "have" };
-        sentences.push(format!(
-            "Changes of the leader were not searched, because {subject} {verb} only one replica. \
-             To search them, use {brokers}--set replication.factor=3."
-        ));
-    }
-    if !is_replicated(scenario) {
-        sentences.push(format!(
-            "Power losses of brokers were not searched, because this cluster can lose acknowledged records to one. \
-             To search them, use {brokers}--set replication.factor=3 --set min.insync.replicas=2."
-        ));
-    }
-    sentences.into_iter().map(|sentence| AssumptionKind::NotSearched.decisive(sentence)).collect()
+/// The unsafe settings of a cluster and its topics. Other settings survive their faults, so no run is spent on those.
+pub(crate) fn weaknesses(scenario: &Scenario) -> Vec<Weakness> {
+    let has = |key: &str, value: &str| {
+        let mut configs = scenario.topics.iter().map(|topic| &topic.config).chain([&scenario.cluster.config]);
+        configs.any(|config| config.get(key).is_some_and(|own| own.to_string() == value))
+    };
+    let all = [
+        (Weakness::LowMinimum, has("min.insync.replicas", "1")),
+        (Weakness::UncleanElection, has("unclean.leader.election.enable", "true")),
+    ];
+    let found = all.into_iter().filter(|(_, is_set)| *is_set && scenario.cluster.brokers >= 3);
+    found.map(|(weakness, _)| weakness).collect()
 }
 
 impl Draw<'_> {
     /// The faults of the cluster in its `turn`. `None` if the application sends nothing.
     pub(crate) fn of_cluster(&mut self, turn: u64) -> Option<Vec<Step>> {
+        if turn % 4 == 1
+            && let Some(steps) = self.last_replica(turn / 4)
+        {
+            return Some(steps);
+        }
+
         // Several faults can add up to more than the longest one.
         let count = if self.subject.longest > FAILOVER { MOST } else { 1 };
         let steps = match turn % 4 {
@@ -69,11 +46,24 @@ impl Draw<'_> {
             _ if self.subject.may_restart && turn % 8 == 7 => self.kill_in_outage()?,
             _ => {
                 let length = self.length();
-                let has_spare = is_replicated(&self.subject.scenario);
-                self.stop_broker(if has_spare { Action::PowerLoss } else { Action::Crash }, length)?
+                self.stop_broker(Action::PowerLoss, length)?
             }
         };
         Some(self.leaving_a_broker(steps))
+    }
+
+    /// Exposes an unsafe setting. The first stage blocks the first write until the controller fences its brokers, so one
+    /// of the next responses is the right moment for the second stage.
+    fn last_replica(&mut self, turn: u64) -> Option<Episode> {
+        let all = weaknesses(&self.subject.scenario);
+        if all.is_empty() || !self.subject.uses(Produce) {
+            return None;
+        }
+        let moments = [Moment::Request(Produce, 1), Moment::Response(Produce, self.dice.between(1, 3))];
+        let stages = all[turn as usize % all.len()].stages(FAILOVER.into());
+        let steps =
+            |(moment, actions): (Moment, Vec<Action>)| actions.into_iter().map(move |action| moment.step(action));
+        Some(moments.into_iter().zip(stages).flat_map(steps).collect())
     }
 
     /// Kafka promises nothing while all brokers are away, and not each client finds its way back from that.

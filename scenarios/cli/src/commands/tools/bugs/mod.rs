@@ -143,7 +143,7 @@ fn show(planted: &PlantedBug, common: &Common) {
 fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<Outcome> {
     let bug = selected_bug(Some(planted.bug.id()))?;
     let named = match scenarios_file::find(planted.scenario) {
-        Some(loaded) => Named { scenario: loaded.scenario, named: planted.scenario.to_owned(), flags: Vec::new() },
+        Some(loaded) => Named::for_broker(planted.scenario, loaded.scenario),
         None => Named::swarm(),
     };
     let plan = Arc::new(Plan { runs: Some(seeds), jobs: jobs(None), bug, compare: false, ..Plan::new(vec![named]) });

@@ -59,9 +59,6 @@ fn brokers_stop_often_but_a_page_cache_is_lost_only_with_all_replicas_in_sync() 
     let all = runs(&subject(&apis, REPLICATED));
     assert!(all.concat().iter().filter(|step| step.action.word() == "crash").count() >= 40);
     assert_eq!(all.iter().filter(|steps| steps.iter().any(loses_pages)).map(Vec::len).max(), Some(1));
-    for cluster in ["", "cluster = { brokers = 1, controllers = 0 }"] {
-        assert!(!runs(&subject(&apis, cluster)).concat().iter().any(loses_pages));
-    }
 }
 
 #[test]
