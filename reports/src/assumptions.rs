@@ -44,38 +44,6 @@ impl AssumptionKind {
     }
 }
 
-/// A timer whose default in a scenario is shorter than its default in production.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct ShortTimer {
-    /// Its name in a scenario file.
-    pub field: String,
-    /// Its name in the causes of waits.
-    pub key: String,
-    pub short: String,
-    pub production: String,
-    pub has_ended_wait: bool,
-}
-
-impl ShortTimer {
-    #[must_use]
-    pub fn assumption(&self) -> Assumption {
-        let ShortTimer { field, short, production, .. } = self;
-        let values = format!("`{field}` is {short} by our default, but {production} in production");
-        if self.has_ended_wait {
-            let advice = "Set it, or add `defaults = \"production\"`.";
-            AssumptionKind::Default.decisive(format!("{values}, and it has ended a wait. {advice}"))
-        } else {
-            AssumptionKind::Default.minor(values + ".")
-        }
-    }
-}
-
-impl std::fmt::Display for ShortTimer {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}: {} here, {} in production", self.key, self.short, self.production)
-    }
-}
-
 /// The lines for a terminal. `rest` is the flag that shows them all, or `None` to show them all here.
 pub(crate) fn text(all: &[Assumption], rest: Option<&str>, indent: usize) -> String {
     let decisive = all.iter().filter(|assumption| !assumption.is_minor).count();

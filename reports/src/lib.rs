@@ -53,7 +53,7 @@ mod traffic;
 pub mod verify;
 
 pub use allowed::advice;
-pub use assumptions::{Assumption, AssumptionKind, ShortTimer};
+pub use assumptions::{Assumption, AssumptionKind};
 pub use campaign::{AllowedRuns, CampaignReport, FailureReport, Guarantee, ScenarioRuns};
 pub use campaign_page::campaign_page;
 pub use cause::{

@@ -136,9 +136,7 @@ impl Verification {
         let off: BTreeSet<&str> = campaign.turned_off.keys().map(|(_, check)| check.as_str()).collect();
         let never = off.iter().copied().filter(|check| !campaign.cases.contains_key(*check));
         let never = crate::coverage::names(never.collect(), &|_| true);
-        let (defaults, others): (Vec<_>, Vec<_>) =
-            (campaign.assumptions.iter().filter(|assumption| !assumption.is_minor))
-                .partition(|assumption| assumption.kind == crate::AssumptionKind::Default);
+        let decisive = campaign.assumptions.iter().filter(|assumption| !assumption.is_minor);
 
         let allowed = counted(campaign.passed_with_findings, "run");
         let lines = [
@@ -146,13 +144,8 @@ impl Verification {
             campaign.not_judged.summary(),
             (campaign.passed_with_findings > 0)
                 .then(|| format!("{allowed} had findings that Kafka documents for their settings and faults.")),
-            (!defaults.is_empty()).then(|| "Assumed: timeouts that are shorter than production's.".to_owned()),
         ];
-        lines
-            .into_iter()
-            .flatten()
-            .chain(others.iter().map(|assumption| format!("Assumed: {}", assumption.text)))
-            .collect()
+        lines.into_iter().flatten().chain(decisive.map(|assumption| format!("Assumed: {}", assumption.text))).collect()
     }
 
     /// `campaign` has the runs of all parts, in the format of `trial explore`.

@@ -146,9 +146,6 @@ pub struct Account {
     /// A moment of the longest time without a leader.
     pub worst_moment_ms: Option<u64>,
     pub brokers: Vec<BrokerState>,
-    /// The timers whose default is shorter than in production.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub short_timers: Vec<crate::ShortTimer>,
 }
 
 impl Account {

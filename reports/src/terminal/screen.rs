@@ -75,7 +75,7 @@ impl<'a> Screen<'a> {
             }
 
             if self.stated != Some(entry) {
-                text += &self.row(entry.kind.heading(), &self.figure(entry));
+                text += &self.row(entry.kind.heading(), &entry.sentence);
             }
             if subjects.is_empty() && entry.why.is_none() && !entry.causes.is_empty() {
                 // An error code tells how a send ended, but not why.
@@ -91,17 +91,6 @@ impl<'a> Screen<'a> {
             text.extend(crate::recovery::summary(&self.report.checks).map(|times| self.row("Recovery", &times)));
         }
         text
-    }
-
-    /// A figure names our short default of a timer, unless the timeline does.
-    fn figure(&self, entry: &Entry) -> String {
-        let events = self.explained_wait().and_then(|wait| wait.why.as_ref()).map(|why| why.events().0);
-        let timers = self.account.short_timers.iter().filter(|timer| {
-            let key = Some(&timer.key);
-            entry.why.iter().flat_map(|why| why.links()).any(|link| link.timer.as_ref() == key)
-                && !events.iter().flatten().any(|event| event.note.as_ref() == key)
-        });
-        timers.fold(entry.sentence.clone(), |text, timer| format!("{text} [{timer}]"))
     }
 
     pub(super) fn row(&self, label: &str, text: &str) -> String {
@@ -128,9 +117,7 @@ impl<'a> Screen<'a> {
         }
         text.extend(warnings.iter().map(|line| paint.warn(&wrapped(&printable_line(line), 2)) + "\n"));
 
-        let mut assumptions = report.timeline.assumptions.clone();
-        assumptions.retain(|assumption| account.short_timers.iter().all(|timer| timer.assumption() != *assumption));
-        text + &crate::assumptions::text(&assumptions, Some("-v"), 2)
+        text + &crate::assumptions::text(&report.timeline.assumptions, Some("-v"), 2)
     }
 
     fn failed_checks(&self) -> String {
@@ -164,8 +151,7 @@ impl<'a> Screen<'a> {
         if let Some(why) = self.explained_wait().and_then(|wait| wait.why.as_ref()) {
             let (events, is_partial) = why.events();
             let lines = events.into_iter().map(|event| {
-                let timer = self.account.short_timers.iter().find(|timer| Some(&timer.key) == event.note.as_ref());
-                let note = timer.map(ToString::to_string).or(event.note).unwrap_or_default();
+                let note = event.note.unwrap_or_default();
                 Line { at: Some(event.at), text: event.text, note, is_violation: false }
             });
             let more = is_partial.then(|| Line::plain(None, "more causes; `trial explain` lists all".to_owned()));

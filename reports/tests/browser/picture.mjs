@@ -43,6 +43,7 @@ function drawScenario(below, acks) {
     return `{ at = "${2000 + 4000 * index + below(1500)}ms", required = false, ${action} }`
   })
   return `name = "picture"
+    defaults = "short"
     cluster = { controllers = 1, config = { "broker.session.timeout.ms" = 3000, "broker.heartbeat.interval.ms" = 1000, "min.insync.replicas" = 2, "offsets.topic.num.partitions" = 1 } }
     topic = [{ name = "orders", replicas = [[1, 2, 3]] }]
     network.latency = ${pick('"25ms..28ms"', '"200us..2ms"')}

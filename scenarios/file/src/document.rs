@@ -34,20 +34,28 @@ pub struct Field<'a> {
 impl Node {
     /// The document with all fields.
     pub fn full(scenario: &Scenario) -> Node {
-        let text = scenario.to_toml();
-        let table = DeTable::parse(&text).expect("a scenario is written as valid TOML");
-        Node::of_table(table.get_ref(), &text)
+        Node::parse(&scenario.to_toml()).expect("a scenario is written as valid TOML")
+    }
+
+    /// `None` if the text is not valid TOML.
+    pub(crate) fn parse(text: &str) -> Option<Node> {
+        Some(Node::of_table(DeTable::parse(text).ok()?.get_ref(), text))
     }
 
     /// The document without default values, and with long times in seconds. It reads back to the same scenario.
     pub fn short(scenario: &Scenario) -> Node {
+        Node::shortened(scenario, |_| false)
+    }
+
+    pub(crate) fn shortened(scenario: &Scenario, is_kept: impl Fn(&Field<'_>) -> bool) -> Node {
         let full = Node::full(scenario);
         let mut short = full.clone();
         // A file does not name the broker.
         let mut scenario = scenario.clone();
+        scenario.disk.model = scenario.chosen_disk_model();
         scenario.cluster.software = super::Cluster::default().software;
         let is_late = |field: &Field<'_>| field.section == "step" && field.path.get(1) >= Some(&MAX_SHORTENED_STEPS);
-        for field in full.fields().iter().rev().filter(|field| !is_late(field)) {
+        for field in full.fields().iter().rev().filter(|field| !is_late(field) && !is_kept(field)) {
             let time = field.value.time().filter(|time| time.0.as_secs() > 0 && time.0.subsec_nanos() > 0);
             // The `Debug` form of a duration is exact.
             let in_seconds = time.map(|time| Some(Node::Text(format!("{:?}", time.0))));
@@ -122,6 +130,8 @@ impl Node {
 
     /// The text of a whole document.
     pub fn to_toml(&self) -> String {
+        // TOML needs the keys of the document itself before its first section.
+        let mut head = Vec::new();
         let mut lines = Vec::new();
         for entry @ (key, value) in self.children() {
             let sections = match value {
@@ -130,7 +140,7 @@ impl Node {
                     items.iter().map(|(_, item)| (format!("\n[[{key}]]"), item)).collect()
                 }
                 _ => {
-                    lines.push(assignment(entry));
+                    head.push(assignment(entry));
                     continue;
                 }
             };
@@ -139,7 +149,7 @@ impl Node {
                 lines.extend(table.children().iter().map(assignment));
             }
         }
-        lines.join("\n") + "\n"
+        [head, lines].concat().join("\n") + "\n"
     }
 
     fn inline(&self) -> String {

@@ -10,6 +10,7 @@
 //! | `read`, `write`, `document` | reading and writing a file, and changing any of its fields |
 //! | `import` | settings from the command line and from the configuration files of real clusters |
 //! | `supported`, `diagnostics`, `suggestions` | errors |
+//! | `stored` | the scenarios of earlier releases |
 //! | `catalog` | the scenarios that come with the program |
 
 mod catalog;
@@ -23,7 +24,9 @@ mod suggestions;
 mod supported;
 mod write;
 pub use catalog::release_suite::kept_names;
-pub use catalog::{CatalogEntry, Loaded, check, check_for, find, list_catalog, nearest_name, new_template};
+pub use catalog::{
+    CatalogEntry, Loaded, check, check_for, check_stored, find, list_catalog, nearest_name, new_template,
+};
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 pub use document::{Field, Node};
 pub use grammar::action::arguments::*;
@@ -69,6 +72,7 @@ pub use import::described_cluster::is_simulated;
 pub use import::overrides::Overrides;
 pub use import::properties::{check_client_security, read_properties};
 pub use read::{MAX_FILE_BYTES, parse, parse_bytes, parse_for, parse_seed};
+pub use stored::{obsolete_key, with_former_defaults};
 pub use suggestions::closest as closest_word;
 pub use supported::{broken_rule, check_supported, check_supported_for, config_warnings};
 

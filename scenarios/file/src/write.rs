@@ -1,9 +1,8 @@
 //! Writes a scenario file.
 
 use crate::grammar::action::Step;
-use crate::grammar::preset::Preset;
 use crate::grammar::scenario::Scenario;
-use crate::{Cluster, Timer, Workload};
+use crate::{Cluster, Disk, Timer, Workload};
 use serde::Serialize;
 use toml_edit::ser::ValueSerializer;
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, Value};
@@ -21,14 +20,12 @@ impl Scenario {
         if !self.tags.is_empty() {
             file["tags"] = item(&self.tags);
         }
-        if self.defaults != Preset::Short {
-            file["defaults"] = item(&self.defaults);
-        }
+        file["defaults"] = item(&self.defaults);
 
         file["cluster"] = cluster_table(&self.cluster).into();
         file["topic"] = self.topics.iter().map(table).collect::<ArrayOfTables>().into();
         file["network"] = table(&self.network).into();
-        file["disk"] = table(&self.disk).into();
+        file["disk"] = table(&Disk { model: self.chosen_disk_model(), ..self.disk.clone() }).into();
 
         let workloads = self.workloads.iter().enumerate();
         let workloads = workloads.map(|(index, workload)| workload_table(workload, &self.omitted_timers(index)));

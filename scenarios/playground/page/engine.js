@@ -1,7 +1,7 @@
 /** Gets a run from `trial learn --play`, or from WebAssembly in a worker. */
 
 /**
- * @typedef {{ scenario?: string | null, seed?: string | null, challenge?: string | null, prevent?: boolean, edit?: object }} Question
+ * @typedef {{ scenario?: string | null, seed?: string | null, challenge?: string | null, prevent?: boolean, is_from_link?: boolean, edit?: object }} Question
  * @typedef {object} Step
  * @property {number | null} at `null` if the step waits for an event that never happened.
  * @property {number | null} lasts `null` if the step takes no time, or lasts until the end.

@@ -56,5 +56,6 @@ export async function questionOf(fragment) {
     throw new Error('This link is damaged. It may have been cut off.');
   });
   if (scenario.size > MOST_BYTES) throw new Error(TOO_LARGE);
-  return { seed, challenge, ...(fields.has('prevent') && { prevent: true }), scenario: await scenario.text() };
+  const part = fields.has('prevent') && { prevent: true };
+  return { seed, challenge, ...part, scenario: await scenario.text(), is_from_link: true };
 }

@@ -251,6 +251,9 @@ impl Challenge {
     fn check_settings(&self, scenario: &Scenario) -> Result<(), String> {
         let mut fair = Scenario { steps: scenario.steps.clone(), ..self.start() };
         fair.run.seed = scenario.run.seed;
+        if fair.disk_model() == scenario.disk_model() {
+            fair.disk.model = scenario.disk.model;
+        }
         fair.run.duration.0 = fair.run.duration.0.max(scenario.run.duration.0);
         for name in self.free {
             let control = controls::find(name)?;

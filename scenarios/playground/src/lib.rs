@@ -28,6 +28,9 @@ const FILE: &str = "playground.toml";
 struct Request {
     /// Without it, the cluster on which the playground or the challenge opens.
     scenario: Option<String>,
+    /// The scenario comes from a link, which an earlier release may have written.
+    #[serde(default)]
+    is_from_link: bool,
     /// Without it, that of the scenario, or 1.
     seed: Option<String>,
     challenge: Option<String>,
@@ -48,6 +51,7 @@ fn answer(request: &str) -> Result<Value, String> {
     let challenge = request.challenge.as_deref().map(challenges::find).transpose()?;
     let challenge = challenge.map(|first| if request.prevent { first.to_prevent() } else { Ok(first) }).transpose()?;
     let mut scenario = match &request.scenario {
+        Some(text) if request.is_from_link => limits::read(&scenarios_file::with_former_defaults(text), true)?,
         Some(text) => limits::read(text, true)?,
         None => challenge.map_or_else(edits::opening, |challenge| challenge.start()),
     };

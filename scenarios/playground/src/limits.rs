@@ -44,8 +44,8 @@ pub(crate) fn run(scenario: &Scenario, seed: u64) -> RunReport {
     bounded.run.max_work = Some(scenario.run.max_work.unwrap_or(MAX_WORK).min(MAX_WORK));
     let mut report = run_on_own_broker(&bounded, seed, &Options::default());
 
-    if scenario.run.overtime || !scenario.expect.at_most.is_empty() {
-        let text = "The playground does not extend deadlines, and does not try `at-most` with the timeouts of production; `trial run` does.";
+    if scenario.run.overtime {
+        let text = "The playground does not extend deadlines; `trial run` does.";
         report.timeline.assume(AssumptionKind::NotSearched.decisive(text.to_owned()));
     }
     report

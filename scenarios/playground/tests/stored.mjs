@@ -17,10 +17,11 @@ assert.notEqual(samples.length, 0, 'no release has a link')
 for (const sample of samples) {
   const { link, verdict, viewpoint, ...released } = JSON.parse(readFileSync(sample, 'utf8'))
   const question = await questionOf(link)
-  assert.deepEqual(question, released)
+  assert.deepEqual(question, { ...released, is_from_link: true })
   assert.deepEqual(viewpointOf(link), { time: undefined, partition: undefined, view: undefined, ...viewpoint })
 
   const answer = JSON.parse(execFileSync(trial, ['playground-run'], { input: JSON.stringify(question), maxBuffer: 1 << 28 }))
   assert.equal(answer.error, undefined)
+  assert.match(answer.scenario, /^defaults = "short"$/m)
   assert.deepEqual([answer.seed, answer.challenge, answer.verdict], [released.seed, released.challenge, verdict])
 }

@@ -112,7 +112,8 @@ pub fn measure() -> Figures {
 const PARTITIONS: i32 = 3;
 
 fn cluster_of_three() -> Scenario {
-    let mut scenario = Scenario { name: "bench".to_owned(), ..Scenario::default() };
+    let mut scenario =
+        Scenario { name: "bench".to_owned(), defaults: scenarios_file::Preset::Short, ..Scenario::default() };
     scenario.cluster.config.insert("min.insync.replicas".to_owned(), 2.into());
     scenario.topics.push(Topic::new("bench", 3, 3));
     scenario
@@ -324,6 +325,7 @@ fn steady(seed: u64, consumers: &str) {
     let text = r#"
 name = "bench-60s"
 question = "How much does an ordinary run cost?"
+defaults = "short"
 [cluster]
 config = { "min.insync.replicas" = 2 }
 [[topic]]

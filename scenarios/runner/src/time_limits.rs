@@ -265,9 +265,12 @@ mod tests {
     fn a_throttle_adds_only_the_time_of_one_fetch_to_the_recovery() {
         let seconds = |config: &str| {
             recovery(
-                &format!("name = 't'\ncluster.config = {{ {config} }}\ntopic = [{{ name = 't', partitions = 1 }}]")
-                    .parse()
-                    .unwrap(),
+                &format!(
+                    "name = 't'\ndefaults = 'short'\n\
+                    cluster.config = {{ {config} }}\ntopic = [{{ name = 't', partitions = 1 }}]"
+                )
+                .parse()
+                .unwrap(),
             )
             .as_secs()
         };
@@ -284,7 +287,8 @@ mod tests {
     fn the_brokers_decide_the_session_only_with_the_new_protocol() {
         let session = |protocol: &str| {
             let text = format!(
-                "name = 't'\ncluster.config = {{ 'group.consumer.session.timeout.ms' = 50000 }}\n[[topic]]\nname = 't'\n\
+                "name = 't'\ndefaults = 'short'\n\
+                    cluster.config = {{ 'group.consumer.session.timeout.ms' = 50000 }}\n[[topic]]\nname = 't'\n\
                  [[workload]]\nconsume = {{ topic = 't', group = 'g', protocol = '{protocol}', session-timeout = '10s' }}"
             );
             longest_session(&text.parse().unwrap()).map(|time| time.as_secs())

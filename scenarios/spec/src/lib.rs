@@ -6,7 +6,7 @@ mod encoding;
 mod filter;
 pub mod folder;
 mod overtime;
-mod production;
+
 mod reference;
 mod software;
 pub mod stored;
@@ -123,7 +123,6 @@ impl RunSpec {
         let with_reference = self.with_reference()?;
         let spec = with_reference.as_ref().unwrap_or(self);
         let mut finished = spec.grant_overtime(spec.run_as_it_is(options, ready)?, options)?;
-        spec.confirm_limits(&mut finished.report, options)?;
         if !matches!(self.clients, ClientSpec::Workloads) || self.scenario.cluster.software.apache.is_some() {
             filter::report(&mut finished.report);
         }

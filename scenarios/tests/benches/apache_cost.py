@@ -12,6 +12,7 @@ from trials import NEWEST, trial
 
 SECONDS, RATE, SEEDS = 30, 10, 4
 SCENARIO = f"""name = "cost"
+defaults = "short"
 cluster = {{ brokers = 3, controllers = 0 }}
 topic = [{{ name = "orders", partitions = 3, replication-factor = 3 }}]
 workload = [{{ produce = {{ topic = "orders", rate = "{RATE}/s" }} }}, {{ consume = {{ topic = "orders" }} }}]

@@ -11,6 +11,7 @@ from testbed import KAFKA_LIBS
 from trials import NEWEST, PROGRAMS, long, rate, trial
 
 ONE_BROKER = """name = "one"
+defaults = "short"
 cluster = { brokers = 1, controllers = 0 }
 topic = [{ name = "t", replication-factor = 1 }]
 workload = [{ produce = { topic = "t", rate = "5/s" } }, { consume = { topic = "t", group = "g" } }]
@@ -94,7 +95,7 @@ def test_a_campaign_lists_the_changed_methods_that_no_run_executed(tmp_path):
 
 def test_a_deadlock_of_an_application_is_reported_with_its_stacks(tmp_path, races):
     step = 'step = [{ at = "0s", slow-command = { delays = "50ms", one-in = 1 } }]'
-    (tmp_path / "slow.toml").write_text(f'name = "slow"\n{step}\n')
+    (tmp_path / "slow.toml").write_text(f'name = "slow"\ndefaults = "short"\n{step}\n')
     code, report, _ = trial(tmp_path, "run", "slow.toml", "--seed", 1, "--no-files", "--", *races, "locks")
     [stacks] = [one["evidence"] for one in report["violations"] if one["check"] == "no-deadlock"]
     assert code == 10 and sum(line.startswith("at Races.add:") for line in stacks) == 4, stacks
@@ -123,7 +124,7 @@ def test_virtual_threads_are_named_as_not_judged(tmp_path):
     javac = next((javac for javac in compilers if subprocess.run([javac, *source], check=False).returncode == 0), None)
     java = (javac or pytest.skip("virtual threads need a JDK of version 21 or later")).removesuffix("c")
     step = 'step = [{ at = "0s", slow-command = { delays = "20ms", one-in = 1 } }]'
-    (tmp_path / "slow.toml").write_text(f'name = "slow"\n{step}\n')
+    (tmp_path / "slow.toml").write_text(f'name = "slow"\ndefaults = "short"\n{step}\n')
     for threads in ["virtual", "platform"]:
         _, report, _ = trial(tmp_path, "run", "slow.toml", "--seed", 1, "--no-files", "--", java, "Virtual", threads, "locks")
         assert any("virtual threads" in one["text"] for one in report["assumptions"]) == (threads == "virtual")

@@ -9,6 +9,7 @@ from trials import FINDINGS, NEWEST, ROOT, trial
 
 ONE_NODE = """
 name = "one-node"
+defaults = "short"
 cluster = { brokers = 1, controllers = 0 }
 topic = [{ name = "t", replication-factor = 1 }]
 workload = [{ produce = { topic = "t", rate = "2/s" } }]

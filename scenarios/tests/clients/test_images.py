@@ -19,7 +19,7 @@ pytestmark = pytest.mark.long
 SOURCES = ROOT / "scenarios" / "tests" / "images"
 HOME = pathlib.Path(os.environ["KAFKA_LIBS"]).parents[1] / "images"
 COPIES = ["--copies", "in:out", "--expect", "at-least-once", "--records", 30]
-KILL = 'name = "one"\n[[step]]\non = { event = "response", api = "Produce" }\nreplace-command = {}\n'
+KILL = 'name = "one"\ndefaults = "short"\n[[step]]\non = { event = "response", api = "Produce" }\nreplace-command = {}\n'
 # What a run adds to the files of an image, with the mount point of a volume.
 GIVEN = r"(^| )/((proc|sys|dev|bb|kafka-trial)\b|(etc|.*/data)? |etc/(host|resolv|nsswitch|mtab))"
 HUNT = ["hunt", "--fail-fast", "--tries", 1]
@@ -82,7 +82,7 @@ def test_a_guest_sees_the_files_that_umoci_unpacks(folder, name):
 
 
 def test_a_threaded_server_on_musl_drops_its_privileges_and_keeps_its_volume(folder):
-    (folder / "one.toml").write_text('name = "one"\n[[step]]\nat = "2s"\nreplace-command = { service = "counter" }')
+    (folder / "one.toml").write_text('name = "one"\ndefaults = "short"\n[[step]]\nat = "2s"\nreplace-command = { service = "counter" }')
     (folder / "app.toml").write_text("""
         service.counter = { image = "trial/musl:1", port = 8080 }
         service.load = { image = "trial/musl:1", command = "nc counter 8080; sleep 20", after = ["counter"], once = true }

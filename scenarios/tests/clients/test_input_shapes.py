@@ -14,7 +14,7 @@ ALL = ["retention", "compaction", "transactions", "aborts"]
 
 def run(folder, shapes, *arguments):
     steps = "".join(f'[[step]]\nat = "0s"\nshape-input = {{ by = "{shape}" }}\n' for shape in shapes)
-    (folder / "shaped.toml").write_text(f'name = "shaped"\nexpect.allowed = "none"\n{steps}')
+    (folder / "shaped.toml").write_text(f'name = "shaped"\ndefaults = "short"\nexpect.allowed = "none"\n{steps}')
     return trial(folder, "run", "shaped.toml", "--seed", 1, *arguments)[:2]
 
 

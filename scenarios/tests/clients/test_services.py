@@ -17,7 +17,7 @@ LOST, ALL = "The application lost records", "out has 30 of 30 keys of in"
 
 
 def scenario(event, api, action):
-    return f'name = "one"\nrun.duration = "200s"\n[[step]]\non = {{ event = "{event}", api = "{api}" }}\n{action}\n'
+    return f'name = "one"\ndefaults = "short"\nrun.duration = "200s"\n[[step]]\non = {{ event = "{event}", api = "{api}" }}\n{action}\n'
 
 
 def refusal(api, error, fields=""):

@@ -7,7 +7,7 @@ from trials import COPIES, EXAMPLES, trial
 
 def copy(folder, *mistake):
     refusal = "refuse-requests = { api = 'Produce', error = 'INVALID_RECORD' }"
-    (folder / "refusal.toml").write_text(f"name = 'refusal'\n[[step]]\nat = '0s'\n{refusal}\n")
+    (folder / "refusal.toml").write_text(f"name = 'refusal'\ndefaults = 'short'\n[[step]]\nat = '0s'\n{refusal}\n")
     arguments = ["run", "refusal.toml", "--seed", 1, "--no-files", "--records", 50, *COPIES, "at-least-once", "--"]
     return trial(folder, *arguments, sys.executable, EXAMPLES / "applications" / "billing_queue.py", *mistake)
 

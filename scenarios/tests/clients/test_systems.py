@@ -14,9 +14,9 @@ TOTALS = ["--records", 30, "--", sys.executable, PROGRAMS / "totals.py"]
 
 @pytest.fixture(scope="module")
 def folder(folder):
-    (folder / "calm.toml").write_text('name = "calm"\n')
+    (folder / "calm.toml").write_text('name = "calm"\ndefaults = "short"\n')
     (folder / "kill.toml").write_text(
-        'name = "kill"\nstep = [{ on = { event = "response", api = "OffsetCommit" }, kill-command = { down = "50s" } }]\n'
+        'name = "kill"\ndefaults = "short"\nstep = [{ on = { event = "response", api = "OffsetCommit" }, kill-command = { down = "50s" } }]\n'
     )
     return folder
 

@@ -12,6 +12,7 @@ def run(folder, steps, session_ms):
     """Returns the exit code, and the entries about a time without a consumer."""
     (folder / "member.toml").write_text(f"""
         name = "member"
+        defaults = "short"
         topic = [{{ name = "orders" }}]
         step = [{", ".join(steps)}]
         expect.at-most.without-consumer = "10s"

@@ -65,43 +65,6 @@ fn a_draw_has_no_setting_that_the_cluster_lacks() {
 }
 
 #[test]
-fn a_limit_that_needs_a_short_default_passes_only_if_the_file_has_that_value() {
-    let user = User::new();
-    // A worker gets the scenario as text.
-    user.sees("-q explore killed-consumer.toml --runs 1 --campaign 1", 11, &[]);
-
-    for (file, values, old, new) in [
-        (
-            "killed-consumer.toml",
-            "session.timeout.ms: 10s here, 45s in production",
-            "members = 3",
-            "members = 3, session-timeout = '10s'",
-        ),
-        (
-            "dead-machine.toml",
-            "tcp-timeout: 20s here, 900s in production",
-            "run = ",
-            "network.tcp-timeout = '20s'\nrun = ",
-        ),
-    ] {
-        let run = format!("run {file} --seed 1 --no-files");
-        user.sees(&run, 11, &[values, "With production's, the scenario limits"]);
-
-        user.write("real.toml", &format!("defaults = 'production'\n{}", user.read(file)));
-        user.sees("run real.toml --seed 1 --no-files", 10, &["limits"]);
-        user.edit(file, old, new);
-        user.sees(&run, 0, &[]);
-    }
-}
-
-#[test]
-fn a_limit_that_also_holds_in_production_passes_and_names_both_values() {
-    let user = User::new();
-    user.edit("dead-machine.toml", "25s", "40s");
-    user.sees("run dead-machine.toml --seed 1 --no-files", 0, &["tcp-timeout: 20s here, 900s in production"]);
-}
-
-#[test]
 fn the_settings_of_real_clients_fit() {
     let user = User::new();
     user.sees(&format!("run {PASSES} --seed 1 --no-files --set delivery.timeout.ms=2147483647"), 0, &[]);

@@ -82,6 +82,7 @@ fn a_run_that_proved_nothing_says_which_line_to_change() {
     let folder = tempfile::tempdir().expect("a folder");
     let scenario = r#"
 name = "mine"
+defaults = "short"
 [[topic]]
 name = "orders"
 partitions = 1

@@ -11,7 +11,7 @@ pub fn user(steps: &str, script: &str) -> User {
     let user = User::new();
     // Without the factor, a hunt would add two brokers.
     let cluster = "{ brokers = 1, controllers = 1, config = { 'default.replication.factor' = 1 } }";
-    let scenario = format!("name = 'one'\ncluster = {cluster}\n{steps}");
+    let scenario = format!("name = 'one'\ndefaults = 'short'\ncluster = {cluster}\n{steps}");
     std::fs::write(user.0.path().join("one.toml"), scenario).unwrap();
     std::fs::write(user.0.path().join("app.sh"), script).unwrap();
     assert_eq!(sim_guest::probe(), Ok(()));

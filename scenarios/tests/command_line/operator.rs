@@ -8,7 +8,7 @@ fn an_operator_does_not_keep_trying_a_dead_broker() {
     let change = |turn| {
         format!("[[step]]\nat = '{}s'\nalter-config = {{ config = {{ 'log.roll.ms' = {turn}0000 }} }}\n", 2 * turn)
     };
-    let head = "name = 'a'\ncluster = { brokers = 2, controllers = 1 }\nrun.duration = '84s'
+    let head = "name = 'a'\ndefaults = 'short'\ncluster = { brokers = 2, controllers = 1 }\nrun.duration = '84s'
         [[step]]\nat = '0s'\nshutdown = { node = 'broker-2' }\n";
     user.write("a.toml", &(head.to_owned() + &(1..=40).map(change).collect::<String>()));
 

@@ -7,6 +7,7 @@ fn user(backoff_seconds: u64) -> User {
     let user = User::new();
     let text = format!(
         "name = 'a'
+        defaults = 'short'
         cluster = {{ brokers = 2, controllers = 1, config = {{ 'replica.fetch.backoff.ms' = {backoff_seconds}000 }} }}
         topic = [{{ name = 't', replicas = [[1, 2]] }}]
         workload = [{{ produce = {{ topic = 't', rate = '2/s' }} }}]
@@ -49,6 +50,7 @@ fn a_slow_client_passes_and_a_later_fault_does_not_excuse_a_stuck_one() {
     {
         let text = format!(
             "name = 'a'
+            defaults = 'short'
             cluster = {{ brokers = 1, controllers = 1 }}
             topic = [{{ name = 't', replication-factor = 1 }}]
             step = [{{ at = '100s', pause = {{ node = 'broker-1', for = '1s' }} }}]

@@ -47,7 +47,7 @@ impl Server {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(
             dir.path().join("one.toml"),
-            format!("name = 'one'\ncluster = {{ brokers = 1, controllers = 1 }}\n{steps}"),
+            format!("name = 'one'\ndefaults = 'short'\ncluster = {{ brokers = 1, controllers = 1 }}\n{steps}"),
         )
         .unwrap();
         let fixed = ["serve", "one.toml", "--port", "0", "--topic", "t", "--out", "run", "--addresses", "addresses"];

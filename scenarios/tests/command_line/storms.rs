@@ -32,6 +32,7 @@ fn a_run_that_ends_early_still_finds_a_lost_record() {
     user.write(
         "loss.toml",
         "name = 'loss'
+        defaults = 'short'
         cluster = { brokers = 1 }
         disk = { write-back = '30s' }
         topic = [{ name = 'orders', replication-factor = 1 }]

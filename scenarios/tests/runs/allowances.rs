@@ -14,6 +14,7 @@ use std::sync::LazyLock;
 const CLUSTER: &str = r#"
 name = "allowances"
 expect.allowed = "counted"
+defaults = "short"
 cluster = { controllers = 1, config = { "unclean.leader.election.enable" = true, "broker.session.timeout.ms" = 3000 } }
 disk = { write-back = "3s..4s" }
 run = { duration = "40s" }

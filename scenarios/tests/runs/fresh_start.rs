@@ -18,6 +18,7 @@ fn report(workloads: &[&str], faults: &str) -> RunReport {
         r#"
 name = "fresh-start"
 expect.allowed = "counted"
+defaults = "short"
 cluster = {{ controllers = 1, config = {{ "unclean.leader.election.enable" = true, "broker.session.timeout.ms" = 3000 }} }}
 run = {{ duration = "16s" }}
 topic = [{{ name = "t" }}, {{ name = "accounts" }}]

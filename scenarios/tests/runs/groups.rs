@@ -37,6 +37,7 @@ fn a_member_that_is_busy_when_the_traffic_ends_reads_what_is_left() {
     for workload in ["consume", "share-consume"] {
         let text = format!(
             "name = 'busy'
+            defaults = 'short'
             topic = [{{ name = 'orders' }}]
             workload = [
                 {{ produce = {{ topic = 'orders', rate = '5/s' }} }},

@@ -9,6 +9,7 @@ fn interrupt(from: u32, to: u32, after_ms: u32, fault: &str, later_steps: &str) 
     let text = format!(
         "name = 'move'
         expect.allowed = 'counted'
+        defaults = 'short'
         cluster = {{ brokers = 2, controllers = 1, log-dirs = 2 }}
         topic = [{{ name = 'orders', partitions = 1, replicas = [[1]] }}]
         network = {{ latency = '1ms' }}

@@ -8,7 +8,8 @@ use scenarios::run::{Options, run};
 /// Runs three brokers with a producer for ten seconds.
 fn run_with(more: &str) -> RunReport {
     let text = format!(
-        "name = \"phases\"\n[[topic]]\nname = \"orders\"\n[[workload]]\nproduce = {{ topic = \"orders\" }}\n\
+        "name = \"phases\"\ndefaults = \"short\"\n\
+            [[topic]]\nname = \"orders\"\n[[workload]]\nproduce = {{ topic = \"orders\" }}\n\
          [run]\nduration = \"10s\"\n{more}"
     );
     run(&file::parse("test", &text).unwrap_or_else(|errors| panic!("{errors}")), 7, &Options::default())
@@ -28,7 +29,8 @@ fn a_condition_that_does_not_hold_at_its_time_is_a_violation() {
 /// Three producers have buffered more than the network can transport until the faults end.
 #[test]
 fn replicas_may_get_in_sync_after_the_clients_have_sent_what_they_buffered() {
-    let text = "name = \"slow\"\n[network]\nbandwidth = \"20KB/s\"\n[[topic]]\nname = \"orders\"\npartitions = 3\n\
+    let text = "name = \"slow\"\ndefaults = \"short\"\n\
+        [network]\nbandwidth = \"20KB/s\"\n[[topic]]\nname = \"orders\"\npartitions = 3\n\
                 [[workload]]\nproduce = { topic = \"orders\", clients = 3, rate = \"100/s\", value-bytes = \"1KB\" }\n\
                 [run]\nduration = \"20s\"\n";
     let scenario = file::parse("test", text).unwrap_or_else(|errors| panic!("{errors}"));
@@ -168,6 +170,7 @@ fn a_violation_is_explained_with_the_topic_that_had_its_name() {
 fn the_status_advances_while_the_run_waits_for_the_log_cleaner() {
     let text = r#"
 name = "idle"
+defaults = "short"
 cluster = { config = { "log.retention.check.interval.ms" = 15000 } }
 topic = [{ name = "orders", config = { "cleanup.policy" = "compact" } }]
 workload = [{ produce = { topic = "orders", rate = "5/s" } }]

@@ -50,6 +50,7 @@ fn with_acks_1_a_delayed_fetch_response_loses_records() {
 fn a_fault_whose_request_never_comes_makes_the_run_inconclusive() {
     let text = r#"
         name = "no-such-request"
+        defaults = "short"
         [[topic]]
         name = "orders"
         [[workload]]
@@ -75,7 +76,8 @@ fn requests_between_nodes_can_be_dropped_and_delayed() {
     ];
     let steps: String = steps.iter().map(|step| format!("[[step]]\nat = \"1s\"\n{step}\n")).collect();
     let text = format!(
-        "name = \"between-nodes\"\n[[topic]]\nname = \"orders\"\n[[workload]]\nproduce = {{ topic = \"orders\" }}\n{steps}\
+        "name = \"between-nodes\"\ndefaults = \"short\"\n\
+            [[topic]]\nname = \"orders\"\n[[workload]]\nproduce = {{ topic = \"orders\" }}\n{steps}\
          [run]\nduration = \"6s\"\n"
     );
     let report = run_once(&file::parse("test", &text).unwrap_or_else(|errors| panic!("{errors}")));

@@ -42,7 +42,10 @@ impl Observer for CutOff {
 
 /// Runs for at most `limit` seconds, of which the boot takes ten. `prepare` runs before the boot.
 fn cut_off(limit: u64, more: &str, prepare: fn(&World)) -> RunReport {
-    let text = format!("name = 'cut'\n[[topic]]\nname = 't'\n[[workload]]\nproduce = {{ topic = 't' }}\n{more}");
+    let text = format!(
+        "name = 'cut'\ndefaults = 'short'\n\
+        [[topic]]\nname = 't'\n[[workload]]\nproduce = {{ topic = 't' }}\n{more}"
+    );
     let scenario = scenarios_file::parse("test", &text).unwrap();
     let cut_off = Arc::new(CutOff { limit: Duration::from_secs(limit), prepare });
     let options = Options { observer: Some(cut_off.clone()), ..Options::default() };
@@ -131,7 +134,8 @@ fn a_crash_ends_the_request_for_a_producer_id() {
 
 #[test]
 fn a_run_without_observations_has_the_same_results() {
-    let text = "name = 'x'\n[[topic]]\nname = 't'\n[[workload]]\nproduce = { topic = 't', rate = '5/s' }\n\
+    let text = "name = 'x'\ndefaults = 'short'\n\
+        [[topic]]\nname = 't'\n[[workload]]\nproduce = { topic = 't', rate = '5/s' }\n\
                 [[workload]]\nconsume = { topic = 't', group = 'g' }\n\
                 [run]\nduration = '2s'\n[expect]\nby = { 1s = 't-0.acked >= 1000' }";
     let scenario = scenarios_file::parse("test", text).unwrap();
@@ -149,6 +153,7 @@ fn the_timeline_has_real_messages_and_the_direction_of_a_cut_link() {
     use reports::MessageKind::{BrokerHeartbeat, Fetch, MetadataFetch, Produce};
     let scenario = r#"
         name = "one-way"
+        defaults = "short"
         network = { latency = "2ms..3ms" }
         topic = [{ name = "orders" }]
         workload = [{ produce = { topic = "orders", rate = "20/s" } }]

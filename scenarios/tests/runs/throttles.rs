@@ -7,7 +7,7 @@ use scenarios::run::{Options, run};
 /// The seconds in which a new replica copies a partition of 1 MB.
 fn moves_in(side: &str, rate: u32, listed: &str) -> f64 {
     let text = format!(
-        "name = 't'\nrun.duration = '50s'\n[cluster]\nbrokers = 2\n\
+        "name = 't'\ndefaults = 'short'\nrun.duration = '50s'\n[cluster]\nbrokers = 2\n\
          config = {{ 'replica.fetch.max.bytes' = 10100, '{side}.replication.throttled.rate' = {rate} }}\n\
          [[topic]]\nname = 'orders'\npartitions = 1\nreplication-factor = 1\n\
          config = {{ '{side}.replication.throttled.replicas' = '{listed}' }}\n\

@@ -20,7 +20,7 @@ fn two_workloads_with_transactions_do_not_disturb_each_other() {
             )
             .replace("TOPIC", topic)
         });
-        let text = format!("name = 'two'\nrun = {{ duration = '5s' }}\n{}", text.concat());
+        let text = format!("name = 'two'\ndefaults = 'short'\nrun = {{ duration = '5s' }}\n{}", text.concat());
         let report = run(&file::parse("test", &text).unwrap(), 1, &Options::default());
         assert_eq!(report.verdict, Verdict::Pass, "{kind}: {:?}", report.violations);
     }

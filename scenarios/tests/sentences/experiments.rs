@@ -82,6 +82,7 @@ impl Case {
         let text = format!(
             "name = 'waits'
             expect.allowed = 'counted'
+            defaults = 'short'
             network.tcp-timeout = '{tcp}s'
             topic = [{{ name = 'orders', partitions = 2, replication-factor = {replicas} }}, {{ name = 'accounts' }}]
             workload = [

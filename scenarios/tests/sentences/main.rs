@@ -240,7 +240,14 @@ fn an_outage_names_a_canary_that_the_partition_took_meanwhile() {
 #[test]
 fn a_node_that_goes_on_ends_all_its_pauses() {
     let pause = |at, lasts| format!("[[step]]\nat = '{at}s'\npause = {{ node = 'broker-1', for = '{lasts}s' }}\n");
-    let scenario = format!("name = 'a'\nrun.duration = '6s'\n{}{}", pause(1, 4), pause(2, 1)).parse().unwrap();
+    let scenario = format!(
+        "name = 'a'\ndefaults = 'short'\n\
+        run.duration = '6s'\n{}{}",
+        pause(1, 4),
+        pause(2, 1)
+    )
+    .parse()
+    .unwrap();
     let faults = scenarios::run::run(&scenario, 1, &Options::default()).timeline.faults;
     assert_eq!(Vec::from_iter(faults.iter().map(|fault| fault.to.unwrap().as_secs())), [3, 3]);
 }

@@ -25,6 +25,7 @@ const WORDS: &[&str] = &[
 fn run(topic: &str, group: &str) -> RunReport {
     let text = format!(
         "name = 'names'
+        defaults = 'short'
         cluster = {{ controllers = 1, config = {{ 'offsets.topic.num.partitions' = 1 }} }}
         topic = [{{ name = '{topic}', replicas = [[1, 2]] }}]
         workload = [

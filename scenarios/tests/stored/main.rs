@@ -7,6 +7,7 @@ mod samples;
 use samples::{assert_kept, json, unpacked, unpacked_with};
 use scenarios_application::Recording;
 use scenarios_application::simulated::{CommandOptions, read_system};
+use scenarios_file::{Allowed, ClientKind, DiskModel, Preset};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -126,6 +127,28 @@ fn the_folder_of_a_run_is_replayed() {
 }
 
 #[test]
+fn stored_scenarios_keep_the_former_defaults_and_the_files_of_users_do_not() {
+    let read = |path: &Path| scenarios_file::check_for(ClientKind::Outside, path).unwrap().scenario;
+    for dir in unpacked(2..) {
+        let dir = dir.path();
+        let stored = read(&dir.join("runs/no-fault/scenario.toml"));
+        assert_eq!(stored.disk.model, Some(DiskModel::Torn));
+        assert_eq!(stored.expect.allowed, Allowed::Counted);
+        let is_stated = std::fs::read_to_string(dir.join("runs/no-fault/scenario.toml")).unwrap().contains("defaults");
+        assert_eq!(stored.defaults, if is_stated { Preset::Production } else { Preset::Short });
+
+        assert_eq!(read(&dir.join("no-fault.toml")).defaults, Preset::Production);
+    }
+    for dir in unpacked(7..) {
+        for file in
+            ["shrunk-shards/acks-1-forbidden-a9c537f75b27a974/smallest.toml", "corpus/kept-da60919fac0b7032.toml"]
+        {
+            assert_eq!(read(&dir.path().join(file)).defaults, Preset::Short, "{file}");
+        }
+    }
+}
+
+#[test]
 fn the_spec_of_a_folder_chooses_its_seed() {
     for dir in unpacked(5..) {
         let file = dir.path().join("runs/no-fault/run.json");
@@ -147,7 +170,11 @@ fn a_replay_keeps_the_verdict_and_the_assumptions_of_its_folder() {
             let current: Value = serde_json::from_slice(&replayed.stdout).unwrap();
 
             assert_eq!(current["verdict"], released["verdict"], "{name}");
-            assert_kept(name, &column(&released["assumptions"], "text"), &column(&current["assumptions"], "text"));
+            // The released notes about short timers are gone, but the timers stay.
+            let mut assumptions = column(&released["assumptions"], "text");
+            assumptions
+                .retain(|text| !text.contains(" in production") && !text.contains("Kafka's default is the latest"));
+            assert!(assumptions.is_subset(&column(&current["assumptions"], "text")), "{name}: {assumptions:?}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! What a scenario gets for an application.
 
 use crate::{Feed, Goal};
-use scenarios_file::{Bytes, Omitted, Scenario, Topic};
+use scenarios_file::{Bytes, DiskModel, Omitted, Preset, Scenario, Topic};
 
 /// Of each topic of `--copies` that nothing else defines.
 const COPIED_PARTITIONS: u32 = 3;
@@ -39,12 +39,10 @@ pub fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], goal: &Go
         scenario.answer = "Yes".to_owned();
         scenario.question = goal.question();
     }
-    // The consumers of a test should not wait for others.
-    let delay = "group.initial.rebalance.delay.ms";
-    if scenario.defaults == scenarios_file::Preset::Short && !scenario.cluster.config.contains_key(delay) {
-        scenario.cluster.config.insert(delay.to_owned(), "0".into());
-        scenario.cluster.given.skips_rebalance_delay = true;
+    if scenario.defaults == Preset::Short {
+        scenario.cluster.config.entry("group.initial.rebalance.delay.ms".to_owned()).or_insert("0".into());
     }
+    scenario.disk.model.get_or_insert(DiskModel::Ordered);
     scenario.disk.capacity.get_or_insert(Bytes(max_bytes.max(64 << 20)));
 }
 

@@ -12,13 +12,13 @@ fn loses_power(scenario: &Scenario) -> bool {
 /// The same scenario on the milder disk, if that can make a difference.
 pub(crate) fn on_ordered_disk(scenario: &Scenario) -> Option<Scenario> {
     let mut candidate = scenario.clone();
-    candidate.disk.model = DiskModel::Ordered;
-    (loses_power(scenario) && candidate != *scenario).then_some(candidate)
+    candidate.disk.model = Some(DiskModel::Ordered);
+    (loses_power(scenario) && scenario.disk_model() == DiskModel::Torn).then_some(candidate)
 }
 
 /// A sentence about a failed scenario. `spared`: the number of seeds that were tried on the milder disk in vain.
 pub(crate) fn claim(scenario: &Scenario, spared: u64) -> Option<String> {
-    loses_power(scenario).then(|| match (scenario.disk.model, spared) {
+    loses_power(scenario).then(|| match (scenario.disk_model(), spared) {
         (DiskModel::Ordered, _) => format!("It fails on {MILDER}."),
         (_, 0) => format!("It was not tried on {MILDER}."),
         _ => format!(

@@ -192,7 +192,7 @@ impl Shrunk {
             story.iter().flat_map(|text| text.lines()).map(|line| format!("# {}\n", line.trim())).collect();
         let mut scenario = self.scenario.clone();
         scenario.run.seed = Some(self.seed);
-        format!("{}\n{}", comment.concat(), Node::short(&scenario).to_toml())
+        format!("{}\n{}", comment.concat(), Node::saved(&scenario).to_toml())
     }
 
     /// Writes or replaces [`FILE`] in one step, and returns its path.

@@ -8,6 +8,7 @@ use scenarios_file::{Node, Scenario};
 
 const LARGE: &str = r#"
 name = "large"
+defaults = "short"
 cluster = { brokers = 5, config = { "min.insync.replicas" = 2, "replica.lag.time.max.ms" = 9000 } }
 topic = [{ name = "a", partitions = 4 }, { name = "b" }]
 workload = [{ produce = { topic = "a", clients = 3, rate = "6001/m", compression = "lz4" } }, { consume = { topic = "b" } }]

@@ -130,7 +130,7 @@ fn draw_with(seed: u64, theme: Option<&'static Theme>, corner: Option<&Corner>) 
     }
     corner.iter().for_each(|corner| corner.add(&mut scenario, &mut dice("steps of corner"), safety));
 
-    scenario.disk.model = dice("disk model").of([DiskModel::Torn, DiskModel::Ordered]);
+    scenario.disk.model = dice("disk model").of([None, Some(DiskModel::Ordered)]);
     expect(&mut scenario, if safety.allows_losses() { Allowed::Counted } else { Allowed::StaleReads });
     if scenario.run.duration > SimDuration::from_secs(60) {
         scenario.run.max_work = Some(LONG_WORK);

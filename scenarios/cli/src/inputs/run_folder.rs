@@ -9,7 +9,7 @@ use reports::{Fingerprint, RunReport};
 use scenarios_application::simulated::{Application, COMMAND_OPTIONS, CommandOptions};
 use scenarios_application::{Finished, MAX_SIZE, RECORDING, Recording};
 use scenarios_campaign::record::determinism::{first_difference, read_checkpoints};
-use scenarios_file::{ClientKind, Loaded, Scenario, Software};
+use scenarios_file::{ClientKind, DiskModel, Loaded, Scenario, Software};
 use scenarios_host::machine::bundle::Bundle;
 use scenarios_host::machine::{MACHINE, Machine, Record, WITHHELD};
 use scenarios_program::{Error, Result, secrets};
@@ -176,12 +176,17 @@ impl Recorded {
         let file =
             packed.as_ref().map_or(folder.path.join(SCENARIO), sim_guest::path_of_open).to_string_lossy().into_owned();
         let Loaded { mut scenario, text: source, .. } =
-            scenarios_file::check_for(kind, file.as_ref()).map_err(|errors| selection::invalid(&errors, false))?;
+            scenarios_file::check_stored(kind, file.as_ref()).map_err(|errors| selection::invalid(&errors, false))?;
         // Up to 7e3fd76, the file of a folder had all features, also those that its Kafka lacked. Our broker has them all.
         if results["kafka"]["flags"].is_null() {
             scenario.cluster.required = Default::default();
         }
-        let in_catalog = scenarios_file::find(&scenario.name).filter(|found| found.scenario == scenario);
+        let usual_disk = if results["kafka"].is_null() { DiskModel::Torn } else { DiskModel::Ordered };
+        let in_catalog = scenarios_file::find(&scenario.name).filter(|found| {
+            let mut built_in = found.scenario.clone();
+            built_in.disk.model.get_or_insert(usual_disk);
+            built_in == scenario
+        });
         scenario.cluster.software.is_derived = stored.derives_facts;
         scenario.cluster.given = stored.given.unwrap_or_default();
 

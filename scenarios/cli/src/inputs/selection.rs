@@ -31,7 +31,9 @@ pub(crate) fn load_scenario_for(clients: ClientKind, named: &str, color: bool) -
 
 pub(crate) fn load_file(clients: ClientKind, path: &Path, color: bool) -> Result<Loaded> {
     let loaded = scenarios_file::check_for(clients, path).map_err(|errors| invalid(&errors, color))?;
-    loaded.obsolete_key().iter().for_each(|warning| eprintln!("warning: {}: {warning}", path.display()));
+    scenarios_file::obsolete_key(&loaded.text)
+        .iter()
+        .for_each(|warning| eprintln!("warning: {}: {warning}", path.display()));
     Ok(loaded)
 }
 

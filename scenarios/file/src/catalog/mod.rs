@@ -7,7 +7,7 @@ use super::read::{MAX_FILE_BYTES, parse, parse_for, unreadable};
 use super::supported::check_supported_for;
 use crate::grammar::client_kind::ClientKind;
 use crate::grammar::scenario::Scenario;
-use crate::suggestions;
+use crate::{stored, suggestions};
 use serde::Serialize;
 use std::path::Path;
 
@@ -105,12 +105,22 @@ pub fn check(path: &Path) -> Result<Loaded, Diagnostics> {
 }
 
 pub fn check_for(clients: ClientKind, path: &Path) -> Result<Loaded, Diagnostics> {
+    load(clients, path, stored::is_stored)
+}
+
+/// Like [`check_for`], for a file that is known to be the scenario of a stored run, whatever its name is.
+pub fn check_stored(clients: ClientKind, path: &Path) -> Result<Loaded, Diagnostics> {
+    load(clients, path, |_, _| true)
+}
+
+fn load(clients: ClientKind, path: &Path, is_stored: fn(&Path, &str) -> bool) -> Result<Loaded, Diagnostics> {
     let file = path.display().to_string();
     let text = open(path).and_then(|open| user_text::read_from(open, MAX_FILE_BYTES as u64));
     let text = text.map_err(|error| unreadable(&file, error))?;
     // The scenario in the folder of a run refers to each secret that it has used as a name.
     let text =
         String::from_utf8_lossy(&scenarios_program::secrets::known().restore_or_fill(text.as_bytes())).into_owned();
+    let text = if is_stored(path, &text) { stored::with_former_defaults(&text) } else { text };
     let scenario = parse_for(clients, &file, &text)?;
     check_supported_for(clients, &file, &text, &scenario)?;
     Ok(Loaded { scenario, file, text })

@@ -7,11 +7,11 @@ use serde::Serialize;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Preset {
-    /// Timeouts of a few seconds, so that they can expire within a short run.
-    #[default]
-    Short,
     /// The defaults of Kafka and Linux.
+    #[default]
     Production,
+    /// Timeouts of a few seconds, so that they can expire within a short run.
+    Short,
 }
 
 /// The index of the workload and the field of each timer that a file omits. This does not make two scenarios different.

@@ -74,6 +74,16 @@ impl Scenario {
             .filter_map(|workload| if let Workload::ShareConsume(share) = workload { Some(share) } else { None })
     }
 
+    /// The model of the disks in a run. Our own broker is tested on the harsher one.
+    pub fn disk_model(&self) -> DiskModel {
+        self.chosen_disk_model().unwrap_or(DiskModel::Torn)
+    }
+
+    /// The model that the file states, or the one that real servers have if the nodes stand for such servers.
+    pub(crate) fn chosen_disk_model(&self) -> Option<DiskModel> {
+        self.disk.model.or(self.cluster.software.apache.is_some().then_some(DiskModel::Ordered))
+    }
+
     /// The action of each step, then one draw of each nemesis.
     pub fn actions(&self) -> impl Iterator<Item = Action> {
         let drawn = self.nemesis.iter().map(|rule| rule.draw(Target::AnyNode, None, &mut |_| 0));
@@ -102,8 +112,8 @@ pub struct Network {
     pub bandwidth: Option<ByteRate>,
     /// The most bytes that can be in flight before the sender has to wait. At least 1KiB.
     pub send_buffer: Bytes,
-    /// TCP closes a connection whose data stays unacknowledged for this long, from 1s to 20m. Default: 20s, or about
-    /// 15m, as on Linux, with production defaults, a simulated application or Apache Kafka.
+    /// TCP closes a connection whose data stays unacknowledged for this long, from 1s to 20m. Default: about
+    /// 15m, as on Linux. With `defaults = "short"`, it is 20s for our own brokers and clients.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tcp_timeout: Option<SimDuration>,
 }
@@ -125,9 +135,10 @@ impl Default for Network {
 #[serde(rename_all = "kebab-case")]
 #[schemars(default, deny_unknown_fields)]
 pub struct Disk {
-    /// Which unsynced appends survive a power loss.
-    #[serde(skip_serializing_if = "DiskModel::is_torn")]
-    pub model: DiskModel,
+    /// Which unsynced appends survive a power loss. Default: `ordered` with Apache Kafka or an application, and `torn`
+    /// otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub model: Option<DiskModel>,
     /// The latency of a sync.
     pub sync_latency: DurationRange,
     /// The time until a dirty page is written without a sync, at most 30 s.
@@ -141,20 +152,13 @@ pub struct Disk {
 }
 
 /// Which unsynced appends survive a power loss.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskModel {
-    /// Any subset of the 512-byte sectors, with zeros between them, as POSIX allows. This is the default.
-    #[default]
+    /// Any subset of the 512-byte sectors, with zeros between them, as POSIX allows.
     Torn,
     /// A prefix, as is usual on ext4 and XFS.
     Ordered,
-}
-
-impl DiskModel {
-    fn is_torn(&self) -> bool {
-        *self == DiskModel::Torn
-    }
 }
 
 impl Default for Disk {
@@ -162,7 +166,7 @@ impl Default for Disk {
         Disk {
             sync_latency: DurationRange { min: SimDuration::from_nanos(500_000), max: SimDuration::from_millis(5) },
             write_back: DurationRange::from_millis(1_000, 30_000),
-            model: DiskModel::Torn,
+            model: None,
             bandwidth: None,
             capacity: None,
         }

@@ -1,4 +1,4 @@
-//! The timers whose short defaults are kinder than production's. A scenario remembers which of them its file has left to us.
+//! The timers that `defaults = "short"` shortens. A scenario remembers which of them its file omits.
 
 use super::preset::Preset;
 use super::scenario::Scenario;
@@ -8,28 +8,30 @@ use super::workload::Workload;
 #[derive(PartialEq, Eq, Debug)]
 pub struct Timer {
     /// Its name in a scenario file.
-    pub field: &'static str,
-    /// Its name in the causes of waits.
-    pub key: &'static str,
-    pub short: SimDuration,
-    pub production: SimDuration,
+    pub(crate) field: &'static str,
+    short: SimDuration,
+    pub(crate) production: SimDuration,
 }
 
-const fn timer(field: &'static str, key: &'static str, short_ms: u64, production_ms: u64) -> Timer {
-    Timer { field, key, short: SimDuration::from_millis(short_ms), production: SimDuration::from_millis(production_ms) }
+const fn timer(field: &'static str, short_ms: u64, production_ms: u64) -> Timer {
+    Timer { field, short: SimDuration::from_millis(short_ms), production: SimDuration::from_millis(production_ms) }
 }
 
-pub(crate) const SESSION: Timer = timer("session-timeout", "session.timeout.ms", 10_000, 45_000);
-const POLL: Timer = timer("max-poll-interval", "max.poll.interval.ms", 60_000, 300_000);
-const TRANSACTION: Timer = timer("timeout", "transaction.timeout.ms", 10_000, 60_000);
-const LOCK: Timer = timer("lock", "share.record.lock.duration.ms", 4000, 30_000);
-const LINGER: Timer = timer("linger", "linger.ms", 0, 5);
-pub(crate) const REBALANCE_DELAY: Timer =
-    timer("group.initial.rebalance.delay.ms", "group.initial.rebalance.delay.ms", 0, 3000);
+pub(crate) const SESSION: Timer = timer("session-timeout", 10_000, 45_000);
+pub(crate) const POLL: Timer = timer("max-poll-interval", 60_000, 300_000);
+pub(crate) const TRANSACTION: Timer = timer("timeout", 10_000, 60_000);
+pub(crate) const LOCK: Timer = timer("lock", 4000, 30_000);
+pub(crate) const LINGER: Timer = timer("linger", 0, 5);
+
 /// Linux gives up after 15 retransmissions (`tcp_retries2`), which take about 15 minutes.
-const TCP: Timer = timer("tcp-timeout", "tcp-timeout", 20_000, 900_000);
+const TCP: Timer = timer("tcp-timeout", 20_000, 900_000);
 
 impl Timer {
+    /// The value of a workload's field with `defaults = "short"`. `None` if the field is not one of these timers.
+    pub fn short_value(field: &str) -> Option<SimDuration> {
+        [SESSION, POLL, TRANSACTION, LOCK, LINGER].iter().find(|timer| timer.field == field).map(|timer| timer.short)
+    }
+
     pub(crate) fn default(&self, preset: Preset) -> SimDuration {
         if preset == Preset::Production { self.production } else { self.short }
     }
@@ -79,27 +81,20 @@ impl Scenario {
             .collect()
     }
 
-    /// The timers for which the scenario uses our short default instead of production's value.
-    pub fn short_timers(&self) -> Vec<&'static Timer> {
-        if self.defaults == Preset::Production {
-            return Vec::new();
-        }
-        let mut all = Vec::from_iter(self.network.tcp_timeout.is_none().then_some(&TCP));
-        all.extend(self.cluster.given.skips_rebalance_delay.then_some(&REBALANCE_DELAY));
-        for (index, workload) in self.workloads.iter().enumerate() {
-            let is_set_by_brokers =
-                workload.broker_key(&SESSION).is_some_and(|key| self.cluster.config.contains_key(&key));
-            for timer in self.omitted_timers(index) {
-                if !(all.contains(&timer) || *timer == SESSION && is_set_by_brokers) {
-                    all.push(timer);
-                }
+    /// Gives each timer of the workloads its default, as if the file omitted all of them.
+    pub fn omit_timers(&mut self) {
+        self.omitted.0.clear();
+        for (index, workload) in self.workloads.iter_mut().enumerate() {
+            for (timer, value) in workload.timers() {
+                *value = timer.default(self.defaults);
+                self.omitted.0.push((index, timer.field));
             }
         }
-        all
+        self.omitted.0.sort_unstable();
     }
 
     /// Has the effect of `defaults = "production"` in its file.
-    pub fn use_production_defaults(&mut self) {
+    pub(crate) fn use_production_defaults(&mut self) {
         for index in 0..self.workloads.len() {
             let omitted = self.omitted_timers(index);
             for (timer, value) in
@@ -108,9 +103,7 @@ impl Scenario {
                 *value = timer.production;
             }
         }
-        if std::mem::take(&mut self.cluster.given.skips_rebalance_delay) {
-            self.cluster.config.remove(REBALANCE_DELAY.key);
-        }
+
         self.defaults = Preset::Production;
     }
 

@@ -180,7 +180,6 @@ impl Overrides {
     pub fn describe(&self, given: &mut Given) {
         given.described =
             self.has_file.then(|| self.nodes.iter().map(|(key, value)| (key.clone(), value.to_string())).collect());
-        given.skips_rebalance_delay &= !self.nodes.contains_key(crate::grammar::timers::REBALANCE_DELAY.key);
         given.assumptions.clone_from(&self.assumptions);
     }
 

@@ -99,7 +99,7 @@ fn line_of(text: &str, span: Range<usize>) -> Range<usize> {
 }
 
 fn read_scenario(mut fields: Fields<'_>, clients: ClientKind) -> Scenario {
-    let presets = [("short", Preset::Short), ("production", Preset::Production)];
+    let presets = [("production", Preset::Production), ("short", Preset::Short)];
     let mut references = References::of(clients);
     let name = fields.need("name", "give it a name: `name = \"leader-crash\"`").and_then(|value| read_name(&value));
     let question = fields.or("question", String::new(), |value| value.text().map(str::to_string));
@@ -108,7 +108,7 @@ fn read_scenario(mut fields: Fields<'_>, clients: ClientKind) -> Scenario {
         let items = value.list("words")?;
         items.iter().map(read_name).collect()
     });
-    references.defaults = fields.or("defaults", Preset::Short, |value| value.choice(&presets));
+    references.defaults = fields.or("defaults", Preset::default(), |value| value.choice(&presets));
     let cluster = fields.get("cluster").and_then(|value| read_cluster(&value)).unwrap_or_default();
     let topic_values = fields.get("topic").map(|value| value.tables()).unwrap_or_default();
     let mut topics = Vec::new();
@@ -279,9 +279,9 @@ fn read_disk(value: &Value<'_>) -> Option<Disk> {
     // Stored scenarios contain this key.
     let _: Option<crate::DurationRange> = fields.get("read-latency").and_then(|value| value.parse());
     let disk = Disk {
-        model: fields.or("model", defaults.model, |value| {
-            value.choice(&[("torn", DiskModel::Torn), ("ordered", DiskModel::Ordered)])
-        }),
+        model: fields
+            .get("model")
+            .and_then(|value| value.choice(&[("torn", DiskModel::Torn), ("ordered", DiskModel::Ordered)])),
         sync_latency: fields.or("sync-latency", defaults.sync_latency, Value::parse),
         write_back: fields.or("write-back", defaults.write_back, |value| {
             let range: crate::grammar::values::quantity::DurationRange = value.parse()?;

@@ -1,10 +1,11 @@
 //! Which consumers are members of the groups. Faults change this while the run goes on.
 
 use broker_env::watch;
-use broker_types::lean::LeanMap;
+use broker_types::lean::{LeanMap, LeanSet};
+use broker_types::{GroupId, TopicPartition};
 use checker::{SessionId, SimTime};
 use scenarios_file::{NemesisRule, Scenario};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// What a consumer has to do.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,6 +36,8 @@ pub struct Members {
     consumers: Mutex<Vec<Consumer>>,
     /// When the process of each client, consumer or not, last began to stand still.
     pauses: Mutex<LeanMap<String, SimTime>>,
+    /// The partitions for which each group has ever committed an offset.
+    committed: Mutex<LeanSet<(GroupId, TopicPartition)>>,
 }
 
 struct Consumer {
@@ -83,6 +86,16 @@ pub(crate) fn spare_consumers(scenario: &Scenario, group: &str) -> u32 {
 }
 
 impl Members {
+    pub(crate) fn note_commit(&self, group: &GroupId, offsets: &[broker_client::CommittedPartition]) {
+        let stored = offsets.iter().filter(|offset| offset.error.is_none());
+        let mut committed = self.committed.lock().unwrap_or_else(PoisonError::into_inner);
+        committed.extend(stored.map(|offset| (group.clone(), offset.partition.clone())));
+    }
+
+    pub(crate) fn has_committed(&self, group: &GroupId, partition: &TopicPartition) -> bool {
+        self.committed.lock().unwrap_or_else(PoisonError::into_inner).contains(&(group.clone(), partition.clone()))
+    }
+
     fn lock(&self) -> MutexGuard<'_, Vec<Consumer>> {
         self.consumers.lock().expect("a world has one thread")
     }

@@ -25,12 +25,14 @@ pub enum Kind {
 
 /// The topics and clients of these workloads. `prefix` begins the names of topics and groups, and all transactional ids.
 pub(super) fn scenario(kinds: &[Kind], prefix: &str, replication_factor: u32) -> Scenario {
-    let mut scenario = Scenario { name: "torture".to_owned(), ..Scenario::default() };
+    let mut scenario =
+        Scenario { name: "torture".to_owned(), defaults: scenarios_file::Preset::Short, ..Scenario::default() };
     for kind in kinds {
         let (topics, workloads) = parts(*kind, prefix);
         scenario.topics.extend(topics.iter().map(|name| Topic::new(name, PARTITIONS, replication_factor)));
         scenario.workloads.extend(workloads);
     }
+    scenario.omit_timers();
     scenario
 }
 

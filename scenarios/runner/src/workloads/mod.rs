@@ -64,6 +64,13 @@ impl Scene {
         (self.clock)()
     }
 
+    /// `metadata.max.age.ms` of members and transactional clients. With Kafka's 5 minutes, a short run would end before
+    /// they notice new partitions or a new `transaction.version`.
+    pub(crate) fn metadata_max_age(&self) -> std::time::Duration {
+        let is_short = self.shared.settings(|settings| settings.scenario.defaults == scenarios_file::Preset::Short);
+        std::time::Duration::from_secs(if is_short { 10 } else { 300 })
+    }
+
     /// Creates a client of this cluster.
     #[must_use]
     pub fn client(&self, env: SharedEnv, client_id: &str) -> Client {

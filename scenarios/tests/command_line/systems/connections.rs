@@ -34,7 +34,13 @@ fn each_fault_of_a_connection_looks_to_the_client_as_on_linux() {
         ("ignore-connections = { service = 'db', for = '5s' }", &["first=ok\n", "second after 5 s"]),
     ] {
         let step = format!("[[step]]\non = {{ event = 'message', from = 'db' }}\n{action}");
-        user.write("one.toml", &format!("name = 'one'\ncluster = {{ brokers = 1, controllers = 1 }}\n{step}"));
+        user.write(
+            "one.toml",
+            &format!(
+                "name = 'one'\ndefaults = 'short'\n\
+            cluster = {{ brokers = 1, controllers = 1 }}\n{step}"
+            ),
+        );
         user.sees("run one.toml --seed 1 --system shop.toml --out run", 0, &[]);
 
         let log = user.read("run/service-load.log");

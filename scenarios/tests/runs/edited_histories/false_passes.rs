@@ -74,6 +74,7 @@ fn a_loss_does_not_excuse_the_new_leaders_records_at_the_same_offsets() {
         r#"
 name = "unclean-election"
 expect.allowed = "counted"
+defaults = "short"
 cluster = { config = { "unclean.leader.election.enable" = true, "broker.session.timeout.ms" = 3000 } }
 run = { duration = "50s" }
 topic = [{ name = "t" }]
@@ -104,6 +105,7 @@ fn a_loss_does_not_explain_any_sum_of_balances() {
         r#"
 name = "transfers-and-power-loss"
 expect.allowed = "counted"
+defaults = "short"
 disk = { write-back = "3s..4s" }
 run = { duration = "20s" }
 topic = [{ name = "accounts", partitions = 3 }]

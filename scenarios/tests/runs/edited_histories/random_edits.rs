@@ -18,6 +18,7 @@ const CASES: u32 = 40;
 const CLUSTER: &str = r#"
 name = "random-edits"
 expect.allowed = "counted"
+defaults = "short"
 disk = { write-back = "3s..4s" }
 run = { duration = "20s" }
 workload = [

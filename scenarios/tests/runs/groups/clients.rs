@@ -54,7 +54,10 @@ fn contradictory_settings_of_consumers_are_refused() {
         ("subscription = 'pattern'", "needs a `group`"),
         ("group = 'g', protocol = 'cooperative', assignor = 'range'", "only one assignor"),
     ] {
-        let text = format!("name = 't'\n[[topic]]\nname = 'a'\n[[workload]]\nconsume = {{ topic = 'a', {fields} }}");
+        let text = format!(
+            "name = 't'\ndefaults = 'short'\n\
+            [[topic]]\nname = 'a'\n[[workload]]\nconsume = {{ topic = 'a', {fields} }}"
+        );
         let error = file::parse("t", &text).expect_err(fields).to_string();
         assert!(error.contains(message), "{error}");
     }

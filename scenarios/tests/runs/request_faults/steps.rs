@@ -8,7 +8,7 @@ use scenarios::run::{Options, run};
 
 fn read(rest: &str) -> Result<Scenario, String> {
     let text = format!(
-        "name = 't'\nrun.duration = '3s'\n[[topic]]\nname = 'orders'\n[[topic]]\nname = 'idle'\n\
+        "name = 't'\ndefaults = 'short'\nrun.duration = '3s'\n[[topic]]\nname = 'orders'\n[[topic]]\nname = 'idle'\n\
          [[workload]]\nproduce = {{ topic = 'orders', rate = '10/s' }}\n{rest}"
     );
     let scenario = file::parse("t", &text).map_err(|errors| errors.to_string())?;
@@ -109,7 +109,7 @@ async fn commit_late(env: broker_env::SharedEnv, scene: scenarios::workload::Sce
 
 #[test]
 fn a_new_coordinator_completes_a_transaction_in_a_deleted_topic_without_a_request() {
-    let text = "name = 't'\nrun = { duration = '45s', budget = 'none' }\ncluster.brokers = 5\n\
+    let text = "name = 't'\ndefaults = 'short'\nrun = { duration = '45s', budget = 'none' }\ncluster.brokers = 5\n\
         [[topic]]\nname = 'short'\nreplication-factor = 1\n\
         [[step]]\nat = '3s'\nshutdown = { node = 'leader(short-0)' }\n\
         [[step]]\nat = '20s'\ncrash = { node = 'coordinator(transaction late)', down = '2s' }\n\

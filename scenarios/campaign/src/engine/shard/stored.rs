@@ -22,6 +22,9 @@ impl Header {
             let mut words = record.reproduce.split(' ').skip_while(|word| *word != "--crash-point");
             record.crash_point = words.nth(1).and_then(|nth| nth.parse().ok());
         }
+        if let Some(file) = &mut record.file {
+            file.text = scenarios_file::with_former_defaults(&file.text);
+        }
         if let Some(why) = &record.gap {
             let gap = RequirementKind::Coverage.missing(GAP, why);
             let decision = record.decisions.get(GAP);

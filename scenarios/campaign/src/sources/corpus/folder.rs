@@ -62,7 +62,8 @@ fn file_name(purpose: &str, id: u64) -> String {
 /// The text of a file, if it is a scenario for any kind of clients.
 fn load(path: &Path) -> io::Result<String> {
     let text = user_text::read(path, MAX_FILE_BYTES as u64)?;
-    let parsed = scenarios_file::parse_for(ClientKind::Outside, &path.to_string_lossy(), &text);
+    let meant = if text.starts_with(MARKER) { scenarios_file::with_former_defaults(&text) } else { text.clone() };
+    let parsed = scenarios_file::parse_for(ClientKind::Outside, &path.to_string_lossy(), &meant);
     parsed.map(|_| text).map_err(|errors| Error::other(errors.to_string()))
 }
 

@@ -56,7 +56,8 @@ fn horizon(index: u64) -> u64 {
 
 impl Entry {
     pub(crate) fn scenario(&self) -> Scenario {
-        scenarios_file::parse_for(ClientKind::Outside, "corpus", &self.text).expect("it was read or run before")
+        let text = scenarios_file::with_former_defaults(&self.text);
+        scenarios_file::parse_for(ClientKind::Outside, "corpus", &text).expect("it was read or run before")
     }
 }
 

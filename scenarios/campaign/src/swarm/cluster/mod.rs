@@ -6,7 +6,9 @@ pub(crate) mod user_settings;
 
 use super::random::Dice;
 use super::safety::Safety;
-use scenarios_file::{Budget, Bytes, Cluster, Disk, DurationRange, Network, Proportion, Scenario, SimDuration, Topic};
+use scenarios_file::{
+    Budget, Bytes, Cluster, Disk, DurationRange, Network, Preset, Proportion, Scenario, SimDuration, Topic,
+};
 
 /// The topics that any workload can write to.
 pub(super) const SHARED_TOPICS: [&str; 3] = ["orders", "events", "clicks"];
@@ -15,7 +17,14 @@ pub(super) fn draw(dice: &mut Dice, safety: Safety) -> Scenario {
     let cluster = nodes(dice, safety);
     let names = &SHARED_TOPICS[..dice.of([1, 1, 1, 2, 2, 3])];
     let topics = names.iter().map(|name| topic(name, &cluster, dice, safety)).collect();
-    let mut scenario = Scenario { cluster, topics, network: network(dice), disk: disk(dice), ..Scenario::default() };
+    let mut scenario = Scenario {
+        defaults: Preset::Short,
+        cluster,
+        topics,
+        network: network(dice),
+        disk: disk(dice),
+        ..Scenario::default()
+    };
     // Each node costs work even while it is idle, so only small clusters run for long.
     let is_long = scenario.cluster.node_ids().count() <= 4 && dice.percent(20);
     let seconds = if is_long { dice.between(200, 260) } else { dice.spread(8, 60) };

@@ -100,6 +100,8 @@ fn adopt(scenario: &mut Scenario, kept: &Config) {
     }
     scenario.steps.retain(|step| !matches!(&step.action, Action::AlterConfig(change) if change.config.is_empty()));
     scenario.cluster.config.clear();
+    // The drawn timers would understate how long the team's clients wait.
+    scenario.omit_timers();
     scenario.adopt_cluster(kept);
 }
 

@@ -56,6 +56,11 @@ fn properties(schema: &Schema) -> impl Iterator<Item = (&String, &Schema)> {
     schema["properties"].as_object().into_iter().flatten()
 }
 
+/// `latest-after-start` only combines the two other ways to reset an offset.
+fn is_drawn(form: &Schema) -> bool {
+    form["type"] != "null" && form["const"] != "latest-after-start"
+}
+
 /// Follows references, and draws one of several forms. Returns [`Field::kind`] and [`Field::schema`].
 fn resolve(mut schema: &'static Schema, values: &mut Values<'_>) -> (&'static str, &'static Schema) {
     let mut kind = None;
@@ -63,7 +68,7 @@ fn resolve(mut schema: &'static Schema, values: &mut Values<'_>) -> (&'static st
         let forms = ["allOf", "anyOf", "oneOf"].into_iter().flat_map(|key| list(&schema[key]));
         if let Some(name) = schema["$ref"].as_str().and_then(|path| path.rsplit('/').next()) {
             (kind, schema) = (kind.or(Some(name)), &SCHEMA["definitions"][name]);
-        } else if let Some(form) = values.dice.pick(forms.filter(|form| form["type"] != "null")) {
+        } else if let Some(form) = values.dice.pick(forms.filter(|form| is_drawn(form))) {
             schema = form;
         } else {
             return (kind.or(schema["type"].as_str()).or(schema["type"][0].as_str()).unwrap_or_default(), schema);

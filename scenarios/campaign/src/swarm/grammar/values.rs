@@ -39,13 +39,13 @@ impl<'a> Values<'a> {
 
     /// The beginning of a file, which defines every name that the values can refer to.
     pub(crate) fn context(&self) -> String {
-        let Scenario { name, cluster, topics, workloads, run, .. } = self.scenario.clone();
+        let Scenario { name, defaults, cluster, topics, workloads, run, .. } = self.scenario.clone();
         // The faults of the store need this one setting.
         let config =
             cluster.config.clone().into_iter().filter(|(key, _)| key == "remote.log.storage.system.enable").collect();
         let cluster = Cluster { config, ..cluster };
         let topics = topics.into_iter().map(|topic| Topic { config: Config::new(), ..topic }).collect();
-        Scenario { name, cluster, topics, workloads, run, ..Scenario::default() }.to_toml()
+        Scenario { name, defaults, cluster, topics, workloads, run, ..Scenario::default() }.to_toml()
     }
 
     /// `None` leaves the field out.
@@ -155,8 +155,9 @@ impl<'a> Values<'a> {
 
     fn millis(&mut self, field: &Field) -> u64 {
         let run = self.scenario.run.duration.0.as_millis() as u64;
-        let default = field.default.as_str().and_then(|text| text.parse::<DurationRange>().ok());
-        let (least, most) = match (field.name, default.map(|range| range.max.0.as_millis() as u64)) {
+        let usual = field.default.as_str().and_then(|text| text.parse::<DurationRange>().ok()).map(|range| range.max);
+        let default = scenarios_file::Timer::short_value(field.name).or(usual);
+        let (least, most) = match (field.name, default.map(|time| time.0.as_millis() as u64)) {
             ("every", _) => (run / 32, run / 2),
             ("poll-pause", _) => (500, 8000),
             ("timestamp-age", _) => (10, 4000),

@@ -22,7 +22,9 @@ pub(crate) use aimed::Aimed;
 use super::cluster::cleanup::{IDLE_INTERVAL, set};
 use super::random::Dice;
 use super::safety::Safety;
-use scenarios_file::{Allowed, Budget, Cluster, ConfigValue, DiskModel, DurationRange, Scenario, SimDuration, Topic};
+use scenarios_file::{
+    Allowed, Budget, Cluster, ConfigValue, DiskModel, DurationRange, Preset, Scenario, SimDuration, Topic,
+};
 
 /// Each storm has this tag.
 pub(crate) const TAG: &str = "storm";
@@ -116,7 +118,8 @@ pub(super) fn draw(seed: u64) -> Scenario {
     let unit_ms = if is_wide { wide::UNIT_MS } else { unit_ms };
     let changes_minimum = dice.percent(if kind == Replication { 60 } else { 20 });
 
-    let mut storm = Storm { kind, safety, unit_ms, changes_minimum, is_wide, dice, scenario: Scenario::default() };
+    let scenario = Scenario { defaults: Preset::Short, ..Scenario::default() };
+    let mut storm = Storm { kind, safety, unit_ms, changes_minimum, is_wide, dice, scenario };
     storm.scenario.name = super::NAME.to_owned();
     storm.scenario.tags = [kind.tag(), safety.tag(), TAG].map(str::to_owned).into();
     storm.scenario.run.seed = Some(seed);
@@ -172,7 +175,7 @@ impl Storm {
         scenario.topics = vec![Topic::new(TOPIC, partitions, dice.of([2, 3, 3]).min(brokers))];
         scenario.network.latency = DurationRange::from_millis(1, dice.of([2, 8, 30]));
         scenario.disk.sync_latency = DurationRange::from_millis(1, dice.of([2, 5, 20]));
-        scenario.disk.model = dice.of([DiskModel::Torn, DiskModel::Ordered]);
+        scenario.disk.model = dice.of([None, Some(DiskModel::Ordered)]);
         scenario.run.duration = SimDuration::from_millis(self.unit_ms * dice.between(18, 32));
         scenario.run.budget = Budget::None;
     }

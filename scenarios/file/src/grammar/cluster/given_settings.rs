@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 pub struct Given {
     /// The settings of the cluster that `--config` describes. All others have Kafka's defaults.
     pub described: Option<BTreeMap<String, String>>,
-    /// An application has got `group.initial.rebalance.delay.ms=0` without asking for it.
-    pub skips_rebalance_delay: bool,
+
     pub assumptions: Vec<Assumption>,
 }

@@ -19,7 +19,7 @@ pub struct Software {
 }
 
 /// One installation of Apache Kafka, and the Java that runs it.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Installation {
     /// The value of `--kafka`.
     pub given: String,

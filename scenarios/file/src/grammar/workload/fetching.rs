@@ -38,8 +38,8 @@ pub struct Fetching {
     /// How long a consumer works after each poll that has returned records, from 1ms to 60s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub poll_pause: Option<SimDuration>,
-    /// `auto.offset.reset`. `earliest` by default; Kafka's default is `latest`.
-    #[serde(default, skip_serializing_if = "is_default")]
+    /// `auto.offset.reset`. Default: `latest-after-start`, or `earliest` with `defaults = "short"`.
+    #[schemars(default = "latest_after_start")]
     pub auto_offset_reset: AutoOffsetReset,
 }
 
@@ -92,4 +92,12 @@ pub enum AutoOffsetReset {
     Earliest,
     /// At the end of the log.
     Latest,
+    /// Like Kafka's default `latest`, for consumers that were already running when the traffic began. They read the
+    /// scenario's first partitions from the start. In a new partition, or after losing an offset, they go to the end.
+    /// Not for share groups.
+    LatestAfterStart,
+}
+
+fn latest_after_start() -> AutoOffsetReset {
+    AutoOffsetReset::LatestAfterStart
 }

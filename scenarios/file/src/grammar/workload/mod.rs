@@ -10,6 +10,7 @@ pub use fetching::{AutoOffsetReset, FetchRequests, Fetching};
 pub use share::ShareConsume;
 pub use transactional::{ListAppend, Transactional, Transfer, Transform};
 
+use super::timers;
 use super::values::quantity::{ByteRange, Bytes, DurationRange, Proportion, Rate, SimDuration};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Serialize;
@@ -92,8 +93,9 @@ pub struct Produce {
     /// The size of a value, chosen at random for each record. At most 16MiB.
     #[schemars(default = "default_value_bytes")]
     pub value_bytes: ByteRange,
-    /// How long a producer waits for more records before it sends a batch.
-    #[schemars(default)]
+    /// How long a producer waits for more records before it sends a batch. The default is 0s if the workload
+    /// has a `delivery-timeout`.
+    #[schemars(default = "default_linger")]
     pub linger: SimDuration,
     /// The compression codec.
     #[schemars(default)]
@@ -147,6 +149,10 @@ fn default_value_bytes() -> ByteRange {
     ByteRange { min: Bytes(16), max: Bytes(512) }
 }
 
+fn default_linger() -> SimDuration {
+    timers::LINGER.production
+}
+
 fn default_max_in_flight() -> u32 {
     5
 }
@@ -170,7 +176,7 @@ impl Produce {
             keys: default_keys(),
             tombstones: Proportion::default(),
             value_bytes: default_value_bytes(),
-            linger: SimDuration::ZERO,
+            linger: default_linger(),
             compression: Compression::None,
             max_in_flight: default_max_in_flight(),
             request_timeout: None,
@@ -347,12 +353,10 @@ pub struct GroupMembership {
     /// Whether each member has a `group.instance.id`. It can then restart without a rebalance (KIP-345).
     #[schemars(default)]
     pub static_members: bool,
-    /// `session.timeout.ms`; with the protocol `consumer`, the brokers' `group.consumer.session.timeout.ms`. Shorter
-    /// than Kafka's default of 45 s, so that a session can expire within a run.
+    /// `session.timeout.ms`; with the protocol `consumer`, the brokers' `group.consumer.session.timeout.ms`.
     #[schemars(default = "default_session_timeout")]
     pub session_timeout: SimDuration,
-    /// `max.poll.interval.ms`, which also limits rebalances. Shorter than Kafka's default of 5 minutes, so that it can
-    /// expire within a run.
+    /// `max.poll.interval.ms`, which also limits rebalances.
     #[schemars(default = "default_max_poll_interval")]
     pub max_poll_interval: SimDuration,
     /// The assignor that the members prefer. Not with the protocol `cooperative`, which has only one. Default: `range`.
@@ -405,11 +409,11 @@ pub enum Subscription {
 }
 
 fn default_session_timeout() -> SimDuration {
-    SimDuration::from_secs(10)
+    timers::SESSION.production
 }
 
 fn default_max_poll_interval() -> SimDuration {
-    SimDuration::from_secs(60)
+    timers::POLL.production
 }
 
 impl GroupMembership {

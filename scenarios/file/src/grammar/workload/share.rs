@@ -41,7 +41,7 @@ pub struct ShareConsume {
     /// `share.acquire.mode=record_limit`. Otherwise a poll ends with a whole batch.
     #[schemars(default = "record_limit")]
     pub record_limit: bool,
-    /// `share.record.lock.duration.ms`, from 1s to 60s. Shorter than Kafka's default of 30 s, so that locks end within a run.
+    /// `share.record.lock.duration.ms`, from 1s to 60s.
     #[schemars(default = "lock")]
     pub lock: SimDuration,
     /// `group.share.session.timeout.ms` of the brokers.
@@ -50,7 +50,7 @@ pub struct ShareConsume {
     /// `share.isolation.level`
     #[schemars(default = "isolation")]
     pub isolation: Isolation,
-    /// `share.auto.offset.reset`. Kafka's default is `latest`.
+    /// `share.auto.offset.reset`. By default, the group starts before the first record, as if it were already running.
     #[schemars(default = "auto_offset_reset")]
     pub auto_offset_reset: AutoOffsetReset,
     /// The `consumer_byte_rate` of each member, on each broker.
@@ -96,7 +96,7 @@ defaults! {
     reconnect: Proportion = Proportion::default();
     max_records: u32 = 10;
     record_limit: bool = false;
-    lock: SimDuration = SimDuration::from_secs(4);
+    lock: SimDuration = crate::grammar::timers::LOCK.production;
     session_timeout: SimDuration = super::default_session_timeout();
     isolation: Isolation = Isolation::default();
     auto_offset_reset: AutoOffsetReset = AutoOffsetReset::Earliest;

@@ -304,7 +304,7 @@ fn newest_transaction_version() -> u8 {
 }
 
 fn default_transaction_timeout() -> SimDuration {
-    SimDuration::from_secs(10)
+    crate::grammar::timers::TRANSACTION.production
 }
 
 fn default_transfer_id() -> String {

@@ -3,6 +3,7 @@
 use crate::grammar::fields::references::{Place, Reference, References};
 use crate::grammar::fields::shared_values::{read_bytes, read_time};
 use crate::grammar::fields::table::{Fields, Value};
+use crate::grammar::preset::Preset;
 use crate::grammar::values::quantity::{Bytes, SimDuration};
 use crate::grammar::values::target::Target;
 use crate::grammar::workload::{AutoOffsetReset, FetchRequests, Fetching};
@@ -35,10 +36,18 @@ pub(super) fn read_fetch_requests<'a>(fields: &mut Fields<'a>, references: &Refe
 
 pub(super) fn read_fetching<'a>(fields: &mut Fields<'a>, references: &References<'a>) -> Fetching {
     let requests = read_fetch_requests(fields, references);
+    let usual_reset = match references.defaults {
+        Preset::Production => AutoOffsetReset::LatestAfterStart,
+        Preset::Short => AutoOffsetReset::Earliest,
+    };
     Fetching {
         request_timeout: read_request_timeout(fields, requests.fetch_max_wait),
-        auto_offset_reset: fields.or("auto-offset-reset", AutoOffsetReset::Earliest, |value| {
-            value.choice(&[("earliest", AutoOffsetReset::Earliest), ("latest", AutoOffsetReset::Latest)])
+        auto_offset_reset: fields.or("auto-offset-reset", usual_reset, |value| {
+            value.choice(&[
+                ("earliest", AutoOffsetReset::Earliest),
+                ("latest", AutoOffsetReset::Latest),
+                ("latest-after-start", AutoOffsetReset::LatestAfterStart),
+            ])
         }),
         max_poll_records: fields.get("max-poll-records").and_then(|value| value.integer(1..=10_000)),
         poll_pause: fields.get("poll-pause").and_then(|value| read_time(&value, 1..=60_000)),

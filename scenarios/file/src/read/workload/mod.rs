@@ -177,7 +177,7 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
             }
             Some(range)
         }),
-        linger: fields.or("linger", defaults.linger, Value::parse),
+        linger: fields.or("linger", SimDuration::ZERO, Value::parse),
         compression: fields.or("compression", defaults.compression, read_compression),
         max_in_flight: fields.or("max-in-flight", defaults.max_in_flight, |value| {
             let most: u32 = value.integer(1..=100)?;

@@ -91,7 +91,8 @@ fn explanation(scenario: &Scenario, code: Option<ErrorCode>) -> Option<String> {
     ) {
         return Some("change this setting of the scenario".to_owned());
     }
-    let usual = Scenario::default();
+    let mut usual = Scenario::default();
+    usual.disk.model = scenario.disk.model;
     (scenario.network != usual.network || scenario.disk != usual.disk)
         .then(|| "the limits in `[network]` or `[disk]` may be too tight for a start".to_owned())
 }

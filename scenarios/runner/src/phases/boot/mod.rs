@@ -47,7 +47,7 @@ pub(super) fn world_config(scenario: &Scenario, behavior: &Behavior) -> sim::Con
         config.network.keepalive = Some(Duration::from_secs(7200));
     }
     config.disk.sync_latency = range(scenario.disk.sync_latency);
-    config.disk.orders_appends = scenario.disk.model == scenarios_file::DiskModel::Ordered;
+    config.disk.orders_appends = scenario.disk_model() == scenarios_file::DiskModel::Ordered;
     config.disk.write_back = range(scenario.disk.write_back);
     if let Some(bandwidth) = scenario.disk.bandwidth {
         config.disk.bytes_per_second = Some(bandwidth.bytes_per_second);

@@ -1,45 +1,22 @@
-//! Compares a run with production's defaults, and with the cluster that `--config` describes.
+//! Compares a run with the cluster that `--config` describes.
 
 use broker_node::KafkaKey;
 use broker_types::NodeId;
-use reports::AssumptionKind::{Default, Setting};
-use reports::account::Account;
-use reports::{Assumption, ShortTimer};
-use scenarios_file::{Action, AutoOffsetReset, ConfigScope, Preset, Scenario, Workload, config_keys};
+use reports::Assumption;
+use reports::AssumptionKind::Setting;
+use scenarios_file::{Action, ConfigScope, Scenario, config_keys};
 
 type Properties = std::collections::BTreeMap<String, String>;
 
-pub(crate) fn of(scenario: &Scenario, account: &Account) -> Vec<Assumption> {
+pub(crate) fn of(scenario: &Scenario) -> Vec<Assumption> {
     let given = &scenario.cluster.given;
     let mut all = given.assumptions.clone();
-    all.extend(account.short_timers.iter().map(ShortTimer::assumption));
     if let Some(described) = &given.described {
         all.extend(other_node_settings(scenario, described));
         all.extend(other_topic_settings(scenario, described));
     }
 
-    let starts_early = |workload: &Workload| match workload {
-        Workload::Consume(clients) => clients.fetching.auto_offset_reset == AutoOffsetReset::Earliest,
-        Workload::ShareConsume(clients) => clients.auto_offset_reset == AutoOffsetReset::Earliest,
-        _ => false,
-    };
-    if scenario.defaults == Preset::Production && scenario.workloads.iter().any(starts_early) {
-        let text = "Consumers without an offset start at the earliest one. Kafka's default is the latest.";
-        all.push(Default.minor(text.to_owned()));
-    }
     all
-}
-
-pub(crate) fn short_timers(scenario: &Scenario, account: &Account) -> Vec<ShortTimer> {
-    let links = || account.entries.iter().flat_map(|entry| &entry.why).flat_map(|why| why.links());
-    let timers = scenario.short_timers().into_iter().map(|timer| ShortTimer {
-        field: timer.field.to_owned(),
-        key: timer.key.to_owned(),
-        short: timer.short.to_string(),
-        production: timer.production.to_string(),
-        has_ended_wait: links().any(|link| link.timer.as_deref() == Some(timer.key)),
-    });
-    timers.collect()
 }
 
 /// What the described cluster has for the first of some keys that has a value.

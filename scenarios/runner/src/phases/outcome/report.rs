@@ -81,8 +81,7 @@ pub(super) fn assemble(
     let mut account = Account::new(&report.timeline, &facts, &run.harmed, run.application_impact);
     run.unmeasured.into_iter().for_each(|kind| account.mark_unmeasured(kind));
     account.retain_cures(&|entry, cure| fixes::settings(cure, entry, scenario).is_some());
-    account.short_timers = assumptions::short_timers(scenario, &account);
-    for assumption in assumptions::of(scenario, &account).into_iter().chain(run.assumptions) {
+    for assumption in assumptions::of(scenario).into_iter().chain(run.assumptions) {
         report.timeline.assume(assumption);
     }
     report.timeline.account = Some(account);

@@ -42,7 +42,9 @@ pub(crate) fn config_with(own: &Fetching, isolation: Isolation) -> ConsumerConfi
         client_rack: own.rack.clone().unwrap_or_default(),
         auto_offset_reset: match own.auto_offset_reset {
             scenarios_file::AutoOffsetReset::Earliest => AutoOffsetReset::Earliest,
-            scenarios_file::AutoOffsetReset::Latest => AutoOffsetReset::Latest,
+            scenarios_file::AutoOffsetReset::Latest | scenarios_file::AutoOffsetReset::LatestAfterStart => {
+                AutoOffsetReset::Latest
+            }
         },
         fetch_sessions: own.fetch_sessions,
         fetches_ahead: own.poll_pause.is_none(),
@@ -140,6 +142,11 @@ pub fn consume(env: SharedEnv, scene: Scene, workload: Consume, number: u32) -> 
         }
         let mut consumer = Consumer::new(&client, config_of(&workload));
         consumer.assign(&partitions);
+        if workload.fetching.auto_offset_reset == scenarios_file::AutoOffsetReset::LatestAfterStart {
+            for partition in &partitions {
+                consumer.seek_to_beginning(partition);
+            }
+        }
         let session = scene.recorder.session();
         let stop = scene.stop.clone();
         let mut seeks = Seeks::default();

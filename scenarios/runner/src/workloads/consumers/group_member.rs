@@ -14,7 +14,9 @@ use broker_types::{ErrorCode, GroupId, MonoTime, TopicPartition};
 use checker::{ClientFailure, ClientRole, SessionId, SimTime};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
-use scenarios_file::{CommitMode, Consume, DurationRange, GroupAssignor, GroupMembership, GroupProtocol};
+use scenarios_file::{
+    AutoOffsetReset, CommitMode, Consume, DurationRange, GroupAssignor, GroupMembership, GroupProtocol,
+};
 use std::time::Duration;
 
 const POLL: Duration = Duration::from_millis(500);
@@ -22,9 +24,6 @@ const POLL: Duration = Duration::from_millis(500);
 pub(crate) const RESTART: Duration = Duration::from_secs(1);
 /// After so many commits, a member reads the committed offsets. This shows whether the group still has them.
 const COMMITS_PER_LOOKUP: u32 = 8;
-/// `metadata.max.age.ms`. With Kafka's 5 minutes, a run would end before a group notices new partitions.
-pub(crate) const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
-
 /// Runs the consumer with this number in [`Members`](crate::workloads::members::Members).
 pub(crate) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupMembership, number: usize) -> Task {
     Box::pin(async move {
@@ -32,7 +31,7 @@ pub(crate) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupM
         let mut orders = members.orders(number);
         let name = Members::name(number);
         let config = ClientConfig {
-            metadata_max_age: METADATA_MAX_AGE,
+            metadata_max_age: scene.metadata_max_age(),
             ..scene.config_with_timeout(&name, workload.fetching.request_timeout)
         };
         let client = scene.client_of(env.clone(), config);
@@ -53,7 +52,7 @@ pub(crate) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupM
             );
             let subscriber = Subscriber::new(&client, &mut consumer, &workload, &group);
             let mut member = Member::new(&env, &scene, session, consumer, &name, &group);
-            member.starts_at_end = workload.fetching.auto_offset_reset == scenarios_file::AutoOffsetReset::Latest;
+            member.reset = workload.fetching.auto_offset_reset;
             member.poll_pause = workload.fetching.poll_pause.unwrap_or_default().0;
             member.work(subscriber, &group, &mut rng, || *orders.borrow() == order).await;
         }
@@ -106,7 +105,9 @@ pub(crate) struct Member<'a> {
     polled_at: (MonoTime, SimTime),
     /// It has exceeded `max_poll_interval` at least once.
     was_slow: bool,
-    starts_at_end: bool,
+    reset: AutoOffsetReset,
+    /// The partitions that [`Member::start_first_partitions`] has sent to the start, until they have a position.
+    starting: Vec<TopicPartition>,
     poll_pause: Duration,
     /// It got a fatal error, and has to be replaced.
     pub(crate) has_failed: bool,
@@ -135,7 +136,8 @@ impl<'a> Member<'a> {
             max_poll_interval: group.max_poll_interval.0,
             polled_at: (env.mono(), scene.now()),
             was_slow: false,
-            starts_at_end: false,
+            reset: AutoOffsetReset::Earliest,
+            starting: Vec::new(),
             poll_pause: Duration::ZERO,
             has_failed: false,
         }
@@ -206,14 +208,23 @@ impl<'a> Member<'a> {
                         .extend(rebalance.partitions.iter().map(|owned| (owned.partition.clone(), rebalance.at)));
                 }
                 GroupEvent::Revoking(rebalance) => self.revoking.clone_from(&rebalance.partitions),
+                GroupEvent::Committed(Ok(facts)) => self.scene.shared.members.note_commit(group, &facts.offsets),
+                GroupEvent::FoundOffsets(found) if self.reset == AutoOffsetReset::LatestAfterStart => {
+                    let missing = found.offsets.iter().filter(|(_, committed)| committed.is_none());
+                    self.start_first_partitions(group, missing.map(|(owned, _)| &owned.partition));
+                }
                 GroupEvent::Failed(error) if is_fatal(error.code) => self.fail(group, error.code),
                 _ => {}
             }
         }
         let fetched = &polled.fetched;
         report_resets(self.scene, &fetched.events);
-        for event in fetched.events.iter().filter(|_| self.starts_at_end) {
+        let resets = if self.reset == AutoOffsetReset::Earliest { &[][..] } else { &fetched.events };
+        for event in resets {
             match event {
+                ConsumerEvent::Positioned { partition, from: None, .. } if self.starting.contains(partition) => {
+                    self.starting.retain(|other| other != partition);
+                }
                 ConsumerEvent::Positioned { partition, from, to } => {
                     let skipped = (group.to_string(), partition.to_string(), from.unwrap_or_default()..*to);
                     self.scene.shared.judge(|judge| judge.context_mut().skipped.push(skipped));
@@ -236,6 +247,23 @@ impl<'a> Member<'a> {
             fetched.facts.iter().all(|facts| facts.partition != *partition || facts.asked_at < *since)
         });
         polled.fetched.records
+    }
+
+    /// Moves to the start of each partition that the scenario begins with, unless the group has lost an offset there.
+    /// A group that was already running would have an offset before the first record.
+    fn start_first_partitions<'p>(&mut self, group: &GroupId, partitions: impl Iterator<Item = &'p TopicPartition>) {
+        let shared = &self.scene.shared;
+        for partition in partitions {
+            let is_first = shared.settings(|settings| {
+                let topic = settings.scenario.topics.iter().find(|topic| topic.name == partition.topic.as_str());
+                topic.is_some_and(|topic| i64::from(partition.partition) < i64::from(topic.partitions))
+            });
+            self.starting.retain(|other| other != partition);
+            if is_first && !shared.members.has_committed(group, partition) && self.consumer.seek_to_beginning(partition)
+            {
+                self.starting.push(partition.clone());
+            }
+        }
     }
 
     fn fail(&mut self, group: &GroupId, code: ErrorCode) {
@@ -275,6 +303,9 @@ impl<'a> Member<'a> {
         let op = self.scene.recorder.commit(self.session, now(), group, commit.offsets());
         let result = commit.await;
         self.scene.recorder.committed(op, now(), &result);
+        if let Ok(facts) = &result {
+            self.scene.shared.members.note_commit(group, &facts.offsets);
+        }
         self.commits += 1;
         if self.commits.is_multiple_of(COMMITS_PER_LOOKUP) {
             let asked = now();

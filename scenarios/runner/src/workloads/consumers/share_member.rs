@@ -1,7 +1,7 @@
 //! A member of a share group. The judge gets its requests and responses.
 
 use super::consume::keep_busy;
-use super::group_member::{METADATA_MAX_AGE, RESTART, draw};
+use super::group_member::{RESTART, draw};
 use crate::cluster::group_members::{Members, next_membership};
 use crate::workloads::Scene;
 use broker_client::{ClientConfig, ShareConfig, ShareConsumer, SharedRecord};
@@ -19,7 +19,7 @@ pub(crate) fn run(env: SharedEnv, scene: Scene, workload: ShareConsume, number: 
     Box::pin(async move {
         let (mut orders, name) = (scene.shared.members.orders(number), Members::name(number));
         let config = ClientConfig {
-            metadata_max_age: METADATA_MAX_AGE,
+            metadata_max_age: scene.metadata_max_age(),
             request_timeout: REQUEST_TIMEOUT,
             ..scene.client_config(&name)
         };

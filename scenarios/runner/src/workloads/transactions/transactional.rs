@@ -18,9 +18,6 @@ use std::time::Duration;
 /// The pause before a producer is created again.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// `metadata.max.age.ms`. With Kafka's 5 minutes, a run would end before clients notice a new `transaction.version`.
-const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
-
 /// Creates the client of a workload that writes in transactions.
 pub(crate) fn client(
     env: &SharedEnv,
@@ -28,7 +25,8 @@ pub(crate) fn client(
     name: &str,
     timeout: Option<scenarios_file::SimDuration>,
 ) -> Client {
-    let config = ClientConfig { metadata_max_age: METADATA_MAX_AGE, ..scene.config_with_timeout(name, timeout) };
+    let config =
+        ClientConfig { metadata_max_age: scene.metadata_max_age(), ..scene.config_with_timeout(name, timeout) };
     scene.client_of(env.clone(), config)
 }
 

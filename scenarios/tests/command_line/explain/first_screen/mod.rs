@@ -68,6 +68,7 @@ fn a_pass_with_losses_claims_nothing_that_was_refuted() {
 fn an_inconclusive_run_stays_so_when_it_is_checked() {
     let scenario = r#"
         name = "no-election"
+        defaults = "short"
         topic = [{ name = "orders" }]
         workload = [{ produce = { topic = "orders" } }]
         run = { duration = "1s" }

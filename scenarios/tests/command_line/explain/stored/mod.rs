@@ -6,6 +6,7 @@ use std::process::Command;
 
 const SMALL: &str = r#"
 name = "small"
+defaults = "short"
 question = "Red\u001b[31m\u001b[2J?\n::error::no ##[error]no"
 [[topic]]
 name = "t"

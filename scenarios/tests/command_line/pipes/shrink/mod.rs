@@ -9,6 +9,7 @@ use tempfile::TempDir;
 /// With any seed, the only replica loses its records. The clock has no part in it.
 const LOSS: &str = r#"
 name = "loss"
+defaults = "short"
 cluster = { brokers = 1, controllers = 1 }
 topic = [{ name = "a", replication-factor = 1 }]
 workload = [{ produce = { topic = "a", rate = "10/s", compression = "lz4" } }]
@@ -48,7 +49,7 @@ fn the_smallest_file_has_only_the_cause_and_repeats_the_reported_run() {
 #[test]
 fn bad_input_gets_one_sentence_and_changes_no_file() {
     let folder = folder();
-    let unreached = "name = 'a'\nrun.duration = '1s'\nexpect.marks = ['rebalance']";
+    let unreached = "name = 'a'\ndefaults = 'short'\nrun.duration = '1s'\nexpect.marks = ['rebalance']";
     std::fs::write(folder.path().join("smallest.toml"), unreached).expect("a file");
     for (words, code, sentence) in [
         ("shrink idle --seed 1", 4, "nothing to shrink"),
