@@ -6,7 +6,7 @@ use crate::evidence::ledger::Reason;
 use crate::registry::{CheckInfo, LOST_WRITE, TORN_TRANSACTION, UNSEEN};
 use broker_types::{Offset, TopicIdPartition};
 pub use checker_histories::{AllowedFinding, CheckOutcome, CheckResult, Subject, Verdict, Violation};
-use checker_histories::{Facts, Proof, RequirementKind, Requirements};
+use checker_histories::{Facts, Proof};
 
 /// Results of the checks in the registry.
 pub(crate) trait KafkaCheckResult {
@@ -148,52 +148,6 @@ pub(crate) fn about(
 ) -> Proof {
     let offset = offset.into().map(|offset| offset.0);
     Proof { subject: Some(Subject { log: ctx.partition_name(partition), offset }), ..evidence.into() }
-}
-
-/// What a run got done, beside what its checks say.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Progress {
-    /// Records acknowledged to producers.
-    pub acked: u64,
-    /// Records delivered to consumers.
-    pub read: u64,
-    /// The scenario has producers: without one acknowledged record it shows nothing.
-    pub produces: bool,
-    /// The scenario has consumers: without one delivered record it shows nothing.
-    pub consumes: bool,
-    /// Why the run ended before its time, in words; `None` when it did not.
-    pub stuck: Option<String>,
-    /// Marks that the scenario expects and that were not reached.
-    pub missing_marks: Vec<String>,
-    /// Required faults that never fired or had no effect, each as one phrase.
-    pub faults_without_effect: Vec<String>,
-}
-
-impl Progress {
-    /// What the run has left undone. A run that got stuck or did nothing never passes.
-    #[must_use]
-    pub fn requirements(&self) -> Requirements {
-        use RequirementKind::{Coverage, Fault, Runs};
-        let mut requirements = Requirements::default();
-        requirements.extend(self.stuck.iter().map(|why| Runs.missing(FINAL_CHECKS, &format!("stuck: {why}"))));
-
-        let traffic = [(self.produces, "acknowledged", self.acked), (self.consumes, "read", self.read)];
-        for (_, verb, records) in traffic.into_iter().filter(|(is_expected, ..)| *is_expected) {
-            let name = format!("records-{verb}");
-            requirements.add(match records {
-                0 => Coverage.missing(&name, &format!("no record was {verb}")),
-                _ => Coverage.held(&name, records),
-            });
-        }
-
-        for fault in &self.faults_without_effect {
-            requirements.add(Fault.missing("required-faults", &format!("fault without effect: {fault}")));
-        }
-        for mark in &self.missing_marks {
-            requirements.add(Coverage.missing(mark, &format!("mark not reached: {mark}")));
-        }
-        requirements
-    }
 }
 
 #[cfg(test)]

@@ -138,6 +138,8 @@ impl CampaignReport {
     /// Why a kind of fault was not tested. These phrases continue "These kinds of fault".
     pub const NEVER_AT_WORK: &str = "never met unfinished work";
     pub const NEVER_EFFECTIVE: &str = "never had an effect";
+    /// Why a part of a scenario was not tested by a campaign that has failed, or by a part of a campaign.
+    pub const NOT_YET_EXERCISED: &str = "these runs have not exercised it";
     /// Why a guarantee was not tested.
     pub const NO_CASE: &str = "had no case to check";
 
@@ -190,6 +192,7 @@ impl CampaignReport {
         let sentence = |group @ Group { first, names, reason }: &Group<'_>| match first.kind {
             // The list of failures has these runs.
             Scenario => None,
+            _ if *reason == Self::NOT_YET_EXERCISED => None,
             Application | Limit => Some(group.sentence_about_results()),
             // Most campaigns leave some guarantees without a case. Their page and their JSON list those.
             Guarantee if !are_required => None,

@@ -263,8 +263,7 @@ impl Timeline {
 
     /// The sessions that prepare and check a run. They are not the user's clients.
     pub(crate) fn runners_sessions(&self) -> Vec<checker::SessionId> {
-        let own =
-            self.context.sessions.iter().filter(|(_, name)| ["runner", "canary", "input"].contains(&name.as_str()));
+        let own = self.context.sessions.iter().filter(|(id, name)| self.context.is_probe(**id) || *name == "input");
         own.map(|(session, _)| *session).collect()
     }
 

@@ -28,6 +28,8 @@ pub enum RequirementKind {
     Application,
     /// A fault has an effect.
     Fault,
+    /// A nemesis injects a fault that has an effect. That depends on the seed, so a campaign needs it in only one run.
+    Nemesis,
     /// The runs reach the states or the code that they are meant to test.
     Coverage,
     /// An optional search, such as the search for races of threads.
@@ -36,11 +38,11 @@ pub enum RequirementKind {
     Scenario,
     /// A check of the cluster or of a history.
     Guarantee,
-    /// A limit in `[expect] at-most`.
+    /// A limit or a deadline in `[expect]`.
     Limit,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(tag = "status", rename_all = "kebab-case")]
 pub enum Status {
     Held {
@@ -58,7 +60,7 @@ pub enum Status {
     },
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct Requirement {
     pub kind: RequirementKind,
     pub name: String,
@@ -106,6 +108,17 @@ impl Requirement {
         self
     }
 
+    /// Waives the requirement unless it `is_required`.
+    #[must_use]
+    pub fn required_if(self, is_required: bool) -> Self {
+        if is_required { self } else { self.waived() }
+    }
+
+    #[must_use]
+    pub fn has_held(&self) -> bool {
+        matches!(self.status, Status::Held { .. })
+    }
+
     /// Why the requirement was not checked, if that prevents a pass.
     #[must_use]
     pub fn gap(&self) -> Option<&str> {
@@ -145,7 +158,7 @@ impl Requirement {
 }
 
 /// The requirements of one command, each with its status.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Requirements(Vec<Requirement>);
 

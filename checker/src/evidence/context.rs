@@ -527,6 +527,12 @@ impl Context {
         self.sessions.get(&session).cloned().unwrap_or_else(|| format!("session {}", session.0))
     }
 
+    /// Whether the session belongs to the runner, whose probes only show that the cluster has recovered.
+    #[must_use]
+    pub fn is_probe(&self, session: SessionId) -> bool {
+        self.sessions.get(&session).is_some_and(|name| name == "runner" || name == "canary")
+    }
+
     /// The number of a value, or its text in a converted history.
     pub(crate) fn value_name(&self, value: ValueId) -> String {
         match &self.source {

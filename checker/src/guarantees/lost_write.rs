@@ -69,14 +69,16 @@ impl Write<'_> {
             }
             reason
         };
+        // The loss of a probe is a finding, but its survival shows nothing about the clients' records.
+        let cases = u64::from(!self.ctx.is_probe(op.session));
         // Below the end of the final reads, a missing record is a lost write.
-        unseen.opportunity(u64::from(self.reached_end));
+        unseen.opportunity(if self.reached_end { cases } else { 0 });
         match (send.offset, self.view.final_end()) {
             (Some(offset), Some(end)) if offset < end => {
                 if !self.reached_end && !self.view.finally_covered(offset) {
                     return;
                 }
-                lost.opportunity(1);
+                lost.opportunity(cases);
                 if !is_found && !is_compacted() {
                     self.lost(lost, reason(), offset, self.reader_past(offset));
                 }
@@ -93,7 +95,7 @@ impl Write<'_> {
             (Some(offset), None) => {
                 // Without final reads, any poll past the offset after the acknowledgement must have returned it.
                 let Some(reader) = self.reader_past(offset) else { return };
-                lost.opportunity(1);
+                lost.opportunity(cases);
                 if self.view.sightings(send.value).all(|seen| seen.read.is_none()) && !is_compacted() {
                     self.lost(lost, reason(), offset, Some(reader));
                 }

@@ -232,34 +232,22 @@ fn a_retry_after_the_producer_expired_may_be_a_duplicate() {
 
 #[test]
 fn a_violation_wins_and_an_idle_run_never_passes() {
-    let verdict = |results: &[CheckResult], progress: &Progress| {
-        let mut requirements = progress.requirements();
+    let verdict = |results: &[CheckResult], gap: Option<&str>| {
+        let gap = gap.map(|why| checker::RequirementKind::Runs.missing(checker::FINAL_CHECKS, why));
+        let mut requirements = checker::Requirements::from_iter(gap);
         requirements.add_checks(results);
         (requirements.verdict(), requirements.reasons())
     };
     let results = check_history(&leader_loses_power(Acks::All), &Story::ctx(&[]));
-    let busy = Progress { acked: 4, read: 2, produces: true, consumes: true, ..Progress::default() };
-    let (found, reasons) = verdict(&results, &Progress { stuck: Some("no event left".to_owned()), ..busy.clone() });
+    let (found, reasons) = verdict(&results, Some("no event left"));
     assert_eq!(found, Verdict::Violation);
     assert!(reasons[0].starts_with("lost-write: An acknowledged record"), "{reasons:?}");
 
     let clean = check_history(&Story::new().send(1, Acks::All, 1, 0).reads(9, 0, &[1], true).history, &Story::ctx(&[]));
-    assert_eq!(verdict(&clean, &busy), (Verdict::Pass, Vec::new()));
-    let (found, reasons) = verdict(&clean, &Progress { acked: 0, ..busy.clone() });
-    assert_eq!((found, reasons), (Verdict::Inconclusive, vec!["no record was acknowledged".to_owned()]));
-    for incomplete in [
-        Progress { read: 0, ..busy.clone() },
-        Progress { stuck: Some("no event left".to_owned()), ..busy.clone() },
-        Progress { missing_marks: vec!["leader-elected".to_owned()], ..busy.clone() },
-        Progress { faults_without_effect: vec!["crash of broker-1".to_owned()], ..busy.clone() },
-    ] {
-        assert_eq!(verdict(&clean, &incomplete).0, Verdict::Inconclusive, "{incomplete:?}");
-    }
+    assert_eq!(verdict(&clean, None), (Verdict::Pass, Vec::new()));
+    assert_eq!(verdict(&clean, Some("no event left")), (Verdict::Inconclusive, vec!["no event left".to_owned()]));
     let mut unknown = clean;
     unknown[0].outcome = CheckOutcome::Unknown;
-    assert_eq!(verdict(&unknown, &busy).0, Verdict::Inconclusive);
-    assert_eq!(
-        verdict(&check_history(&History::default(), &Story::ctx(&[])), &Progress::default()).0,
-        Verdict::Inconclusive
-    );
+    assert_eq!(verdict(&unknown, None).0, Verdict::Inconclusive);
+    assert_eq!(verdict(&check_history(&History::default(), &Story::ctx(&[])), None).0, Verdict::Inconclusive);
 }

@@ -4,7 +4,7 @@ use super::sends::Sends;
 use super::{Account, Facts, Kind};
 use crate::Timeline;
 use broker_types::CoordinatorKind;
-use checker::{Isolation, Op, OpKind};
+use checker::{Isolation, Op, OpKind, Outcome};
 
 pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) {
     use Kind::*;
@@ -33,7 +33,7 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sen
         (lacks(WorstLatency), &[WorstLatency, UsualLatency], "no broker acknowledged a send"),
     ];
     // These have a total that proves nothing.
-    let idle: [(bool, &[Kind], _); 6] = [
+    let idle: [(bool, &[Kind], _); 7] = [
         (
             context.is_from_wire && account.worst(WithoutLeader).is_some(),
             &[WithoutWrites, WorstLatency, UsualLatency],
@@ -43,6 +43,11 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sen
             sends.is_empty(),
             &[Lost, WrittenTwice, DeletedEarly, FailedSends, UnknownSends, NeverSent, WithoutWrites],
             "no client sent a record",
+        ),
+        (
+            sends.values().flatten().all(|(op, _)| op.outcome != Outcome::Ok),
+            &[Lost, DeletedEarly],
+            "no record was acknowledged",
         ),
         (!has_groups, &[NeverDelivered, MissedDeletions, WithoutConsumer], "no consumer group read a topic"),
         (!has_groups && !has_shares, &[DeliveredAgain], "no group read a topic"),

@@ -31,6 +31,10 @@ pub fn main(mut words: Vec<OsString>, version: &'static str) -> ExitCode {
         Ok((Err(message), added)) => return ExitCode::from(print_usage(&message, added)),
         Err(error) => Err(error),
     };
+    let result = match (result, scenarios_program::output::finish()) {
+        (Err(error), Err(lost)) => Err(scenarios_program::Error::Several(vec![error, lost])),
+        (result, written) => written.and(result),
+    };
     ExitCode::from(match result {
         Ok(outcome) => outcome.exit_code(),
         Err(error) => {

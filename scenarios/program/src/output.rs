@@ -5,18 +5,19 @@
 use reports::printable;
 use std::fmt::Arguments;
 use std::io::Write;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The start of a status line that replaces the previous one.
 const ERASE_LINE: &str = "\r\x1b[K";
 
 static COLOR: AtomicBool = AtomicBool::new(false);
+/// The first failure of a write to stdout.
+static FAILURE: OnceLock<String> = OnceLock::new();
 
 #[macro_export]
 macro_rules! out {
-    ($($arg:tt)*) => {{
-        let _ = std::io::stdout().write_all($crate::output::text(format_args!($($arg)*)).as_bytes());
-    }};
+    ($($arg:tt)*) => { $crate::output::to_stdout($crate::output::text(format_args!($($arg)*)).as_bytes()) };
 }
 
 #[macro_export]
@@ -41,6 +42,28 @@ pub fn allow_color(color: bool) {
 
 pub fn text(message: Arguments<'_>) -> String {
     printable(&crate::secrets::known().hide(&message.to_string()), COLOR.load(Ordering::Relaxed))
+}
+
+/// Writes bytes as they are. [`finish`] reports a failure.
+pub fn to_stdout(bytes: &[u8]) {
+    remember(std::io::stdout().write_all(bytes));
+}
+
+fn remember(result: std::io::Result<()>) {
+    if let Err(error) = result
+        && error.kind() != std::io::ErrorKind::BrokenPipe
+    {
+        FAILURE.get_or_init(|| error.to_string());
+    }
+}
+
+/// Flushes stdout.
+///
+/// # Errors
+/// A part of the output was lost, for example on a full disk.
+pub fn finish() -> crate::Result<()> {
+    remember(std::io::stdout().flush());
+    FAILURE.get().map_or(Ok(()), |why| Err(crate::Error::cannot_write("the standard output", why)))
 }
 
 pub fn to_stderr(message: Arguments<'_>) {

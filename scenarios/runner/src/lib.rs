@@ -7,6 +7,7 @@ extern crate scenarios_program;
 #[cfg(unix)]
 pub mod bench;
 pub mod cluster;
+pub mod declared;
 pub mod faults;
 pub mod fixes;
 pub mod history;

@@ -70,7 +70,7 @@ fn a_run_whose_nemeses_never_fire_is_inconclusive() {
         "[cluster]\ncontrollers = 1\n[[nemesis]]\ncrash = { nodes = 'any controller', every = '2s', down = '1s' }",
     );
     assert_eq!(report.verdict, Verdict::Inconclusive);
-    assert!(report.reasons[0].contains("no nemesis fired"), "{:?}", report.reasons);
+    assert!(report.reasons[0].contains("nemesis 1 (crash) never fired"), "{:?}", report.reasons);
 }
 
 #[test]

@@ -67,7 +67,7 @@ pub(crate) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
         }
         if (faults.started(), faults.ended()) != accounted {
             accounted = (faults.started(), faults.ended());
-            let account = faults.account().0;
+            let account = faults.account();
             shared.mailbox(|mailbox| mailbox.account = account);
         }
 
@@ -91,13 +91,9 @@ pub(crate) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
     }
 
     // The report names what the clients have left no time for.
-    let Traffic { mut faults, conditions, .. } = traffic;
+    let mut faults = traffic.faults;
     schedule.steps.drain(..).for_each(|step| faults.add(step, world.now()));
-    let mut activity = outside.activity();
-    activity.remarks.extend(faults.unfired().filter_map(never_fired));
-    activity.gaps.extend(
-        conditions.map(|(time, condition)| format!("the clients were done before `{condition}` was due at {time}")),
-    );
+    outside.activity().remarks.extend(faults.unfired().filter_map(never_fired));
     faults
 }
 

@@ -7,3 +7,6 @@ mod requirements;
 pub mod same_result;
 mod summary;
 pub(crate) mod user_check;
+
+/// The requirement that a check looks at what an application has done with its input.
+pub const RESULT: &str = "result";

@@ -25,7 +25,7 @@ impl Goal {
 
     /// Whether any check looks at what the application has produced.
     pub(crate) fn judges_result(&self) -> bool {
-        self.checks(false).next().is_some()
+        self.checks(false).next().is_some() || self.compares_results()
     }
 
     /// Gives each check that the user has asked for its status. A check without a result is not checked, for the reason `unfinished`.

@@ -2,7 +2,7 @@
 
 use super::copies::{Due, Shortfall};
 use super::requirements::COPIES_COMPLETE;
-use super::{same_result, user_check};
+use super::{RESULT, same_result, user_check};
 use crate::{Activity, Ending, Judged, Seen};
 use crate::{Exit, Outside, Stop};
 use checker::RequirementKind::Application;
@@ -54,7 +54,9 @@ impl Outside {
             }
             () => None,
         };
-        judged.requirements.extend(advice.map(|reason| Application.skipped("result", reason)));
+        // An exit code does not show what became of the input that `trial` has written.
+        let is_blind = goal.feed.is_some() && !has_assertions;
+        judged.requirements.extend(advice.map(|reason| Application.missing(RESULT, reason).required_if(is_blind)));
 
         // Only the comparison of input and output counts the records that an application drops or repeats.
         let is_counted = |listed: &Requirement| listed.name == COPIES_COMPLETE && listed.gap().is_none();

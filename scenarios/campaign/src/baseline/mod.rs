@@ -56,7 +56,7 @@ fn without_runs(standing: Standing, note: &str) -> Decision {
 /// A team can accept that a run misses a fault or a mark. Nothing excuses a result that was never checked.
 fn waive_coverage(requirement: Requirement) -> Requirement {
     match requirement.kind {
-        RequirementKind::Fault | RequirementKind::Coverage => requirement.waived(),
+        RequirementKind::Fault | RequirementKind::Nemesis | RequirementKind::Coverage => requirement.waived(),
         _ => requirement,
     }
 }

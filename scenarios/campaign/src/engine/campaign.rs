@@ -154,8 +154,8 @@ impl Campaign {
             return Err(Error::NothingSelected("nothing to run: this shard has no runs".to_owned()));
         }
         // A simulated program that lists the parent of this folder must find the same names in a later run.
-        if let Some(out) = out {
-            std::fs::create_dir_all(out).map_err(|error| Error::Usage(format!("{}: {error}", out.display())))?;
+        if let Some(dir) = out.as_deref().or(self.folder(plan)) {
+            super::create_folder(dir)?;
         }
 
         watch_signals();

@@ -1,13 +1,14 @@
 //! What the user wants to see of a command.
 
 use clap::ValueEnum;
+use scenarios_program::{Error, Result};
 use std::path::Path;
 
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Format {
     /// A human-readable report.
     Text,
-    /// One JSON value.
+    /// A single JSON document.
     Json,
     /// JUnit XML, with a test case for each guarantee in each scenario. Only for `run`, `serve` and campaigns.
     Junit,
@@ -42,4 +43,13 @@ impl Output {
 /// The folder of `--out`, or its default.
 pub fn out_folder(out: Option<&Path>) -> &Path {
     out.unwrap_or(Path::new("target/trial"))
+}
+
+/// Creates the folder for the results of a command, so that no work starts whose results could not be saved.
+///
+/// # Errors
+/// The folder cannot be created, or does not accept a new file.
+pub fn create_folder(dir: &Path) -> Result<()> {
+    let created = std::fs::create_dir_all(dir).and_then(|()| tempfile::tempfile_in(dir));
+    created.map(drop).map_err(|error| Error::cannot_write(dir, error))
 }

@@ -1,5 +1,6 @@
 //! Which runs a campaign has.
 
+pub mod declared;
 mod demands;
 mod fixes;
 
@@ -11,6 +12,7 @@ pub use fixes::TestedFixes;
 use crate::swarm;
 use broker_types::lean::LeanMap;
 use broker_types::planted::Bug;
+use checker::Requirements;
 use scenarios_file::{CatalogEntry, Scenario, Software};
 use scenarios_spec::RunSpec;
 use serde::{Deserialize, Serialize};
@@ -118,6 +120,8 @@ pub struct Plan {
     pub crash_points: Vec<u32>,
     /// The user has chosen the scenarios, so the campaign passes only if each of them has run.
     pub needs_each: bool,
+    /// See [`declared`].
+    pub declared: Requirements,
 }
 
 /// What the results of a campaign state about its plan.
@@ -141,6 +145,8 @@ pub struct Identity {
     pub seed: Option<u64>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_each: bool,
+    #[serde(default, skip_serializing_if = "Requirements::is_empty")]
+    pub declared: Requirements,
     /// Its faults are drawn for an application, and each of its shards has run 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_hunt: bool,
@@ -249,6 +255,7 @@ impl Plan {
             seed: None,
             crash_points: Vec::new(),
             needs_each: false,
+            declared: Requirements::default(),
         }
     }
 
@@ -260,6 +267,7 @@ impl Plan {
             runs: self.runs,
             seed: self.seed,
             needs_each: self.needs_each,
+            declared: self.declared.clone(),
             is_hunt: false,
             has_only_storms: self.scenarios.iter().any(Named::has_only_storms),
             shard: self.shard,

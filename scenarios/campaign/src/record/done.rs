@@ -1,9 +1,10 @@
 //! A finished run with its whole report.
 
 use super::determinism::Compared;
-use checker::Verdict;
+use checker::{Requirement, RequirementKind, Requirements, Verdict};
 use reports::RunReport;
 use reports::kinds::KNOWN;
+use scenarios_application::verdict::RESULT;
 use scenarios_spec::RunSpec;
 use std::time::Duration;
 
@@ -37,10 +38,17 @@ impl Done {
         Done { k, scenario, seed, ending, compared: None, command, took }
     }
 
-    /// Whether the run had the expected verdict, and was the same in another process if it was repeated.
+    /// Whether the run had the expected verdict apart from the gaps that only a whole campaign decides, and was the
+    /// same in another process if it was repeated.
     #[must_use]
     pub fn is_good(&self) -> bool {
-        let expected = matches!(&self.ending, Ending::Judged(report) if report.exit_code() == 0);
+        let Ending::Judged(report) = &self.ending else { return false };
+        // Another seed can fire the nemesis. A missing check is the same in each run, and must not end a hunt.
+        let of_run = |listed: Requirement| {
+            let is_of_campaign = listed.kind == RequirementKind::Nemesis || listed.name == RESULT;
+            listed.required_if(!is_of_campaign)
+        };
+        let expected = report.requirements().into_iter().map(of_run).collect::<Requirements>().exit_code() == 0;
         expected && !matches!(self.compared, Some(Compared::Different { .. }))
     }
 

@@ -7,6 +7,7 @@ mod fix_test;
 pub use done::{Done, Ending};
 pub use fix_test::FixTest;
 
+use crate::plan::declared;
 use broker_types::lean::LeanMap;
 use checker::{Requirement, RequirementKind, Requirements, Verdict};
 use determinism::{Compared, OtherRun};
@@ -99,6 +100,9 @@ pub struct Record {
     /// The results of the application and of the limits, and whatever else a pass would have needed. The guarantees are in `cases`.
     #[serde(default, skip_serializing_if = "Requirements::is_empty")]
     pub(crate) requirements: Requirements,
+    /// The workloads, steps, nemeses and marks of its scenario that the run has exercised.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) exercised: BTreeSet<String>,
     /// The files that its application has read. A shard stores those of all runs together.
     #[serde(default, skip_serializing_if = "Dependencies::is_empty")]
     pub(crate) dependencies: Dependencies,
@@ -175,8 +179,11 @@ impl Record {
         }
         let is_kept = |listed: &Requirement| match listed.kind {
             RequirementKind::Application | RequirementKind::Limit => true,
+            RequirementKind::Nemesis => false,
             _ => listed.gap().is_some(),
         };
+        let is_exercised = |listed: &&Requirement| declared::is_listed(listed) && listed.has_held();
+        self.exercised = report.timeline.requirements.iter().filter(is_exercised).map(|met| met.name.clone()).collect();
         self.requirements = report.requirements().into_iter().filter(is_kept).collect();
         self.assumptions.clone_from(&report.timeline.assumptions);
         self.slow = report.timeline.slow.iter().max().cloned();
@@ -226,6 +233,9 @@ impl Record {
     /// Adds what a report does not have: the crash point, and the faults that never fired.
     pub(crate) fn add_spec(&mut self, spec: &RunSpec) {
         self.crash_point = spec.crash_point;
+        if spec.scenario.is_generated() {
+            self.exercised.clear();
+        }
         if self.problem.is_some() && !self.is(Verdict::Inconclusive) {
             self.fix_test = FixTest::of(spec);
         }

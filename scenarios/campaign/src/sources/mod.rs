@@ -11,13 +11,14 @@ pub use fixes::Fixes;
 pub use scenarios::Scenarios;
 
 use scenarios_file::{Bytes, Scenario};
-use scenarios_runner::phases::{refused_workloads, unmet_needs};
+use scenarios_runner::phases::{refused_nemeses, refused_workloads, unmet_needs};
 
 /// Why a scenario cannot run. `shortened` is the part of it that will.
 pub fn objections(scenario: &Scenario, shortened: &Scenario, max_memory: Bytes) -> Vec<String> {
     let mut errors = unmet_needs(shortened, max_memory);
     errors.extend(scenarios_runner::cluster::refused_by_nodes(scenario).map(|error| error.to_string()));
     errors.extend(refused_workloads(scenario));
+    errors.extend(refused_nemeses(scenario));
     errors.extend(scenarios_spec::refusals(&scenario.cluster.software, scenario));
     errors
 }

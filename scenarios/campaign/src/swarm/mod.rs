@@ -52,9 +52,9 @@ pub use software::{can_keep, draw_for};
 use themes::Theme;
 
 /// The name of every drawn scenario, also on the command line.
-pub const NAME: &str = "swarm";
+pub const NAME: &str = Scenario::SWARM;
 /// The name of a scenario that comes from a corpus, so that its seed alone does not draw it.
-pub(crate) const VARIANT: &str = "variant";
+pub(crate) const VARIANT: &str = Scenario::VARIANT;
 
 /// The share of mixed draws with at most one fault, in percent. Each further fault would start the judge's time limits again.
 const CALM_CHANCE: u64 = 15;

@@ -15,7 +15,6 @@ use parsing::{command_list, help};
 use runs::{diff, export, pack, replay, report, run, serve, shrink};
 use scenarios_program::{Error, Result};
 use std::ffi::OsString;
-use std::io::Write;
 use std::path::PathBuf;
 use tools::{bench, bugs, check, doctor, scenario, torture};
 
@@ -179,10 +178,12 @@ pub(crate) fn execute(Cli { command, common }: Cli) -> Result<Outcome> {
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "trial", &mut script);
-            let _ = std::io::stdout().write_all(&script);
+            scenarios_program::output::to_stdout(&script);
         }
         Command::Man => {
-            let _ = clap_mangen::Man::new(Cli::command()).render(&mut std::io::stdout());
+            let mut page = Vec::new();
+            clap_mangen::Man::new(Cli::command()).render(&mut page).map_err(Error::machine)?;
+            scenarios_program::output::to_stdout(&page);
         }
     }
     Ok(Outcome::Done)

@@ -7,7 +7,7 @@ use crate::arguments::{ApplicationArgs, Common, SettingArgs};
 use scenarios_application::real_time::Service;
 use scenarios_application::{Goal, add_defaults, extend_retention};
 use scenarios_campaign::engine::watch_signals;
-use scenarios_file::{ClientKind, Expect, Scenario};
+use scenarios_file::{ClientKind, ExpectedVerdict, Scenario};
 use scenarios_program::{Error, Result};
 use std::time::{Duration, SystemTime};
 
@@ -59,7 +59,7 @@ impl Request<'_> {
             None if keeps_workloads => [HEALTHY, DEMO].concat().parse().expect("it is valid"),
             None => healthy(),
         };
-        replace_workloads(&mut scenario, if common.quiet { None } else { self.scenario }, keeps_workloads);
+        replace_workloads(&mut scenario, self.scenario, keeps_workloads);
         let goal = goal(application, check.is_some(), false)?;
         add_defaults(&mut scenario, &application.topic, &goal, application.max_bytes());
         extend_retention(&mut scenario, &goal, end_of_year_ms());
@@ -101,20 +101,19 @@ pub(crate) fn healthy() -> Scenario {
     HEALTHY.parse().expect("it is valid")
 }
 
-/// Removes what a scenario expects of its workloads, and those too unless it `keeps_workloads`. Prints a note if it is `named`.
+/// Removes the workloads of a scenario unless it `keeps_workloads`, and the verdict that it expects of them. The marks
+/// and deadlines of a built-in scenario depend on its workloads too, but those in the user's file still have to hold.
 pub(crate) fn replace_workloads(scenario: &mut Scenario, named: Option<&str>, keeps_workloads: bool) {
     if scenario.workloads.is_empty() {
         return;
     }
-    if let Some(named) = named {
-        let limits = if scenario.expect.at_most.is_empty() { "" } else { ", apart from `at-most`" };
-        let why =
-            if keeps_workloads { "the workloads run until Ctrl+C" } else { "the application replaces the workloads" };
-        eprintln!("note: {named}: {why}, so their `[expect]` does not apply{limits}");
+    let expect = &mut scenario.expect;
+    expect.verdict = ExpectedVerdict::Pass;
+    expect.checks.clear();
+    if !named.is_some_and(super::selection::is_file) {
+        expect.marks.clear();
+        expect.by.clear();
     }
-    // How the cluster is judged stays, and so do the limits.
-    let Expect { allowed, converges_within, at_most, .. } = std::mem::take(&mut scenario.expect);
-    scenario.expect = Expect { allowed, converges_within, at_most, ..Expect::default() };
     (scenario.tags, scenario.question) = Default::default();
     scenario.workloads.retain(|_| keeps_workloads);
 }

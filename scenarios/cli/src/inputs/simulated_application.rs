@@ -138,7 +138,7 @@ pub(crate) fn in_real_time() -> String {
 /// Loads a scenario, and puts the application in the place of its workloads.
 pub(crate) fn scenario(named: &str, application: &Application, common: &Common) -> Result<Loaded> {
     let mut loaded = load(named, application, common)?;
-    adapt(&mut loaded.scenario, named, application, common)?;
+    adapt(&mut loaded.scenario, named, application)?;
     Ok(loaded)
 }
 
@@ -149,8 +149,8 @@ pub(crate) fn load(named: &str, application: &Application, common: &Common) -> R
     load_scenario_for(ClientKind::Guests(application.options.instances), named, common.is_colored())
 }
 
-pub(crate) fn adapt(scenario: &mut Scenario, named: &str, application: &Application, common: &Common) -> Result<()> {
-    replace_workloads(scenario, (!common.quiet).then_some(named), false);
+pub(crate) fn adapt(scenario: &mut Scenario, named: &str, application: &Application) -> Result<()> {
+    replace_workloads(scenario, Some(named), false);
     application.add_defaults(scenario);
     check_services(scenario, named, application)?;
     check_topics(scenario, &application.options.goal)
@@ -186,9 +186,4 @@ pub(crate) fn check_services(scenario: &Scenario, named: &str, application: &App
         return Err(Error::InvalidFile(format!("{named}: step {number}: {}", broker_types::OneLine(&why))));
     }
     Ok(())
-}
-
-/// Creates the folder for results before the first run. A guest that lists its parent then finds the same names in a later run.
-pub(crate) fn create_out(dir: &Path) -> Result<()> {
-    std::fs::create_dir_all(dir).map_err(|error| Error::Usage(format!("{}: {error}", dir.display())))
 }

@@ -5,7 +5,6 @@ use crate::arguments::{Common, Format, TimelineLimit};
 use reports::RunReport;
 use reports::stored::ReadError;
 use scenarios_program::Result;
-use std::io::Write;
 use std::path::Path;
 
 pub(crate) fn has_timeline(folder: &Path) -> bool {

@@ -68,6 +68,16 @@ pub struct Scenario {
 }
 
 impl Scenario {
+    /// The name of a scenario that is generated from its seed.
+    pub const SWARM: &str = "swarm";
+    /// The name of a mutation of a generated scenario.
+    pub const VARIANT: &str = "variant";
+
+    /// A generator combines workloads and nemeses at random, so it does not promise that each of them has an effect.
+    pub fn is_generated(&self) -> bool {
+        [Self::SWARM, Self::VARIANT].contains(&self.name.as_str())
+    }
+
     pub fn share_groups(&self) -> impl Iterator<Item = &crate::ShareConsume> {
         self.workloads
             .iter()

@@ -181,7 +181,7 @@ impl Faults<'_> {
 
     /// The faults that have started since there were `before`.
     pub fn since(&self, before: usize) -> Vec<FaultLine> {
-        self.account().0.split_off(before)
+        self.account().split_off(before)
     }
 
     /// The steps that have not fired.

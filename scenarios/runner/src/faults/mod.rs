@@ -8,6 +8,7 @@ mod health;
 pub mod nemesis;
 mod node_edits;
 mod operations;
+mod results;
 mod targets;
 mod transaction_version;
 mod triggers;
@@ -51,8 +52,8 @@ struct Fired {
     word: &'static str,
     required: bool,
     lasts: Option<Duration>,
-    /// Its index in the scenario, unless it was drawn from the seed.
-    step: Option<usize>,
+    /// Its index in the schedule. `None` if the runner itself causes the fault.
+    scheduled: Option<usize>,
     /// The log directory that a fault of a disk is limited to.
     directory: Option<u32>,
 }
@@ -73,8 +74,8 @@ struct Record {
     from: SimTime,
     to: Option<SimTime>,
     required: bool,
-    /// See [`Fired::step`].
-    step: Option<usize>,
+    /// See [`Fired::scheduled`].
+    scheduled: Option<usize>,
     /// Faults of the simulated world, which counts their effects itself.
     parts: Vec<FaultId>,
     /// Index of a fault of a single request.
@@ -336,7 +337,7 @@ impl<'a> Faults<'a> {
         let lost: Vec<NodeId> = self.cluster.hosts.keys().filter(|node| !core.contains(node)).copied().collect();
         for node in lost {
             let record = self.record_of(
-                &Fired { word: "crash", required: false, lasts: None, step: None, directory: None },
+                &Fired { word: "crash", required: false, lasts: None, scheduled: None, directory: None },
                 node_name(node),
                 vec![node],
             );
@@ -403,7 +404,7 @@ impl<'a> Faults<'a> {
             from: self.cluster.world.now(),
             to: None,
             required: step.required,
-            step: step.step,
+            scheduled: step.scheduled,
             parts: Vec::new(),
             request: None,
             outside: None,
@@ -454,16 +455,12 @@ impl<'a> Faults<'a> {
 
     fn fire(&mut self, index: usize) {
         self.fired[index] = true;
-        let ScheduledStep { action, required, origin, .. } = self.steps[index].clone();
-        let step = match origin {
-            Origin::Step { index } => Some(index),
-            Origin::Nemesis { .. } => None,
-        };
+        let ScheduledStep { action, required, .. } = self.steps[index].clone();
         let step = Fired {
             word: action.word(),
             required,
             lasts: action.lasts().map(|lasts| lasts.0),
-            step,
+            scheduled: Some(index),
             directory: action.directory(),
         };
         if self.interfere(&step, &action) {
@@ -777,18 +774,11 @@ impl<'a> Faults<'a> {
         self.records.len()
     }
 
-    /// Every fault in the order of their start, and a reason for each required step that never fired or had no effect.
+    /// Every fault in the order of their start.
     #[must_use]
-    pub fn account(&self) -> (Vec<FaultLine>, Vec<String>) {
+    pub fn account(&self) -> Vec<FaultLine> {
         let since_start = |at: SimTime| at.since(crate::history::START);
-        let mut without = Vec::from_iter(self.upgrades.unfinished());
-        for (index, step) in self.steps.iter().enumerate() {
-            if step.required && !self.fired[index] {
-                without.push(format!("the required {} never fired", step.action.word()));
-            }
-        }
-        let lines: Vec<FaultLine> = self
-            .records
+        self.records
             .iter()
             .enumerate()
             .map(|(index, record)| {
@@ -839,17 +829,14 @@ impl<'a> Faults<'a> {
                     clock_ms: record.clock_ms,
                     effects,
                     required: record.required,
-                    step: record.step,
+                    step: record.scheduled.and_then(|scheduled| match self.steps[scheduled].origin {
+                        Origin::Step { index } => Some(index),
+                        Origin::Nemesis { .. } => None,
+                    }),
                     links: record.links.clone(),
                 }
             })
-            .collect();
-        for line in &lines {
-            if line.required && line.effects.values().all(|count| *count == 0) {
-                without.push(format!("the required {} of {} had no effect", line.kind, line.target));
-            }
-        }
-        (lines, without)
+            .collect()
     }
 }
 

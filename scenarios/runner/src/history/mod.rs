@@ -6,9 +6,11 @@ mod polls;
 mod recreated;
 mod value;
 pub mod wire;
+mod work;
 
 pub use value::{digest, value_bytes};
 pub(crate) use value::{record_id, tombstone_header};
+pub(crate) use work::Work;
 
 use broker_client::{ClientError, ReceivedMetadata, TopicConfig};
 use broker_types::lean::LeanMap;
@@ -28,6 +30,8 @@ pub struct Recorder {
     inner: Arc<Mutex<Inner>>,
     /// The client that new sessions belong to; `None` for the runner.
     client: Option<Arc<str>>,
+    /// The index of that client's workload. Custom workloads follow those of the scenario.
+    workload: Option<usize>,
     /// The history that is built from requests and responses, if the run is judged by that one.
     wire: Option<Arc<Mutex<wire::Wire>>>,
 }
@@ -45,6 +49,8 @@ struct Inner {
     values: u64,
     acked: u64,
     read: u64,
+    work: LeanMap<usize, Work>,
+    has_probes: bool,
     /// The newest id of each topic that clients got metadata of.
     topics: LeanMap<TopicName, TopicId>,
 }
@@ -184,6 +190,7 @@ impl Recorder {
             }
             if outcome == Outcome::Ok {
                 inner.acked += 1;
+                self.count(inner, |work| work.acknowledged += 1);
             }
         });
     }
@@ -223,13 +230,21 @@ impl Recorder {
 
     /// Counts the records that a member of a share group got. The history has no operation for them.
     pub(crate) fn acquired(&self, records: usize) {
-        self.with(|inner| inner.read += records as u64);
+        self.with(|inner| self.count_read(inner, records));
+    }
+
+    fn count_read(&self, inner: &mut Inner, records: usize) {
+        inner.read += records as u64;
+        self.count(inner, |work| {
+            work.read += records as u64;
+            work.responses += 1;
+        });
     }
 
     /// Records the result of a poll. Of equal polls without records, the history has the first and the last one of each second.
     pub fn polled(&self, session: SessionId, invoked: SimTime, returned: SimTime, poll: Poll) {
         let is_kept = self.with(|inner| {
-            inner.read += poll.records.len() as u64;
+            self.count_read(inner, poll.records.len());
             inner.repeated.is_new(inner.history.ops.len(), session, [invoked, returned], &poll)
         });
         if is_kept {
@@ -258,6 +273,7 @@ impl Recorder {
             if let OpKind::Topic(request) = &mut op.kind {
                 request.error = answer.err().map(|error| error.code.name().to_owned());
             }
+            self.count(inner, |work| work.responses += u64::from(answer.is_ok()));
         });
     }
 

@@ -5,7 +5,7 @@ use super::waiting::work_budget::Cut;
 use crate::cluster::{NodeSoftware, Shared};
 use crate::history::Recorder;
 use broker_types::{ErrorCode, TopicIdPartition};
-use checker::{CheckResult, ClientFailure, Context, EndState, SimTime, WhiteBox};
+use checker::{CheckResult, ClientFailure, Context, EndState, Requirement, SimTime, WhiteBox};
 use reports::FaultLine;
 use scenarios_file::{Scenario, Workload};
 use std::collections::BTreeSet;
@@ -23,8 +23,8 @@ pub(super) struct Evidence {
     /// Results of the checks of what nodes reported, and of the end state.
     pub(super) checks: Vec<CheckResult>,
     pub(super) faults: Vec<FaultLine>,
-    /// Required faults that did not start or had no effect.
-    pub(super) without_effect: Vec<String>,
+    /// See [`Notes::results`].
+    pub(super) results: Vec<Requirement>,
     /// When all replicas were in sync after the faults; `None` if never.
     pub(super) in_sync: Option<SimTime>,
     /// The cluster never got ready.
@@ -41,6 +41,8 @@ pub(super) struct Notes {
     pub(super) shared: Arc<Shared>,
     pub(super) faults: Vec<FaultLine>,
     pub(super) expected_by: Option<CheckResult>,
+    /// The status of the deadlines, steps and nemeses whose outcome is known.
+    pub(super) results: Vec<Requirement>,
     /// See [`reports::Timeline::last_waits`].
     pub(super) waits: Vec<(&'static str, Duration)>,
     pub(super) cut: Option<Cut>,
@@ -54,6 +56,7 @@ impl Notes {
             shared,
             faults: Vec::new(),
             expected_by: None,
+            results: Vec::new(),
             waits: Vec::new(),
             cut: None,
         }
@@ -66,7 +69,7 @@ impl Notes {
         mut end: EndState,
         read: BTreeSet<TopicIdPartition>,
     ) -> Evidence {
-        let Notes { recorder, shared, faults, expected_by, cut, .. } = self.clone();
+        let Notes { recorder, shared, faults, expected_by, results, cut, .. } = self.clone();
         let producers = scenario.workloads.iter().map(|workload| match workload {
             Workload::Transfer(workload) => u64::from(workload.clients),
             Workload::ListAppend(workload) => u64::from(workload.clients),
@@ -97,7 +100,7 @@ impl Notes {
             context,
             checks,
             faults,
-            without_effect: Vec::new(),
+            results,
             in_sync: None,
             boot_failed: false,
             stuck: None,

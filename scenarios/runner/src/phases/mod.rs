@@ -24,13 +24,13 @@ pub use clients::{Clients, Judged, Seen};
 pub use options::thread_cpu;
 pub use options::{Observer, Options, Overtime, Phase, Status};
 pub use outcome::node_failures::{NODE_CHECKS, judge_failures};
-pub use preflight::refusals::refused_workloads;
+pub use preflight::refusals::{refused_nemeses, refused_workloads};
 pub use preflight::resource_estimates::{MAX_MEMORY, has_short_end, requests_of, unmet_needs};
 pub use setup::Setup;
 pub use traffic::{Traffic, Workloads};
 
 use crate::cluster::{NodeSoftware, OwnBroker};
-use crate::faults::nemesis::{Origin, Schedule, resolve};
+use crate::faults::nemesis::{Schedule, resolve};
 use crate::history::{Recorder, START};
 use crate::time_limits;
 use evidence::Evidence;
@@ -155,7 +155,9 @@ async fn phases(setup: &Setup, clients: &dyn Clients, schedule: Schedule) -> Evi
     if let Err(not_ready) = boot::create_topics(setup).await {
         return not_ready.evidence(&setup.scenario, &setup.notes(), setup.scene.now());
     }
-    let has_draws = schedule.steps.iter().any(|step| matches!(step.origin, Origin::Nemesis { .. }));
+    let shortfalls = outcome::shortfalls(&setup.scenario, &schedule);
+    setup.notes().results.extend(shortfalls);
+
     let faults = match clients.work(setup, schedule).await {
         Ok(faults) => faults,
         Err(why) => return setup.notes().cut_off(&setup.scenario, setup.scene.now(), Default::default(), why),
@@ -167,10 +169,5 @@ async fn phases(setup: &Setup, clients: &dyn Clients, schedule: Schedule) -> Evi
         let longest = setup.scene.recorder.wire(|wire| wire.longest_transaction()).unwrap_or_default();
         final_checks::read_committed::wait_for_timeouts(setup, setup.cluster.world.now() + longest).await;
     }
-    let mut evidence = final_checks::collect(setup, recovery).await;
-    if !has_draws && !setup.scenario.nemesis.is_empty() {
-        let why = "no nemesis fired: the run is shorter than `every`, or `budget` in `[run]` allows none of the faults";
-        evidence.without_effect.push(why.to_owned());
-    }
-    evidence
+    final_checks::collect(setup, recovery).await
 }

@@ -59,7 +59,7 @@ impl Setup {
     }
 
     pub(super) fn note_faults(&self, faults: &Faults<'_>) {
-        self.notes().faults = faults.account().0;
+        self.notes().faults = faults.account();
     }
 
     pub(super) fn report_progress(&self) {

@@ -3,13 +3,14 @@
 use super::clients::Clients;
 use super::setup::Setup;
 use super::waiting::work_budget;
+use crate::declared;
 use crate::faults::Faults;
 use crate::faults::nemesis::Schedule;
 use crate::history::START;
 use crate::node_names::node_name;
 use broker_types::TopicIdPartition;
-use checker::CheckResult;
 use checker::cite;
+use checker::{CheckResult, Requirement, RequirementKind};
 use futures_util::future::LocalBoxFuture;
 use scenarios_file::{Predicate, SimDuration, Subject};
 use sim::SimTime;
@@ -25,7 +26,7 @@ pub struct Traffic<'a> {
     setup: &'a Setup,
     pub faults: Faults<'a>,
     /// The conditions of `[expect] by` whose time has not come.
-    pub conditions: Peekable<btree_map::Iter<'a, SimDuration, Predicate>>,
+    conditions: Peekable<btree_map::Iter<'a, SimDuration, Predicate>>,
 }
 
 impl<'a> Traffic<'a> {
@@ -44,8 +45,9 @@ impl<'a> Traffic<'a> {
     /// Checks the conditions that are due, if their times count from `zero`.
     pub fn check_conditions(&mut self, zero: SimTime) {
         let now = self.setup.cluster.world.now();
-        while let Some((_, condition)) = self.conditions.next_if(|(time, _)| zero + time.0 <= now) {
-            check(self.setup, condition);
+        while let Some((time, condition)) = self.conditions.next_if(|(time, _)| zero + time.0 <= now) {
+            let result = check(self.setup, *time, condition);
+            self.setup.notes().results.push(result);
         }
     }
 
@@ -98,8 +100,9 @@ impl Clients for Workloads {
     }
 }
 
-/// Checks a condition that must hold now.
-fn check(setup: &Setup, condition: &Predicate) {
+/// Checks the condition of a deadline that has come, and returns its status.
+fn check(setup: &Setup, deadline: SimDuration, condition: &Predicate) -> Requirement {
+    let name = declared::deadline(deadline);
     let mut notes = setup.notes();
     let result = notes.expected_by.get_or_insert_with(|| CheckResult::new("expected-by"));
     let reading = setup.scene.shared.view(|view| view.reading(&condition.subject));
@@ -109,6 +112,7 @@ fn check(setup: &Setup, condition: &Predicate) {
         let time = reports::text::moment(Duration::from_nanos(at));
         let was = reading.map_or("had no value".to_owned(), |reading| format!("was {reading}"));
         let mut evidence = vec![format!("{time}: {} {was}, but the scenario expects {condition}", condition.subject)];
+        let missed = RequirementKind::Limit.violated(&name, &format!("expected-by: {}", evidence[0]));
         let proof = cite::proof(|| {
             let subject = match &condition.subject {
                 Subject::Partition { partition, .. } => {
@@ -123,7 +127,9 @@ fn check(setup: &Setup, condition: &Predicate) {
             checker::Proof { subject, ..evidence.into() }
         });
         result.violate("The conditions in `[expect] by` hold at their times.", proof, Some(at));
+        return missed;
     }
+    RequirementKind::Limit.held(&name, 1)
 }
 
 /// The ISR of a partition, next to its minimum.

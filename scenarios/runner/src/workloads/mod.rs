@@ -176,15 +176,20 @@ pub(crate) type ClientMain = Box<dyn Fn(SharedEnv, Scene) -> Task + Send + Sync>
 
 /// Adds a host for each client of the scenario, and for those in `custom`. None is started yet.
 pub(crate) fn add_hosts(world: &World, scenario: &Scenario, custom: &[CustomClient], scene: &Scene) -> Vec<HostId> {
-    let custom = custom.iter().cloned().map(|client| {
+    let custom = custom.iter().cloned().zip(scenario.workloads.len()..).map(|(client, index)| {
         let name = client.name().to_owned();
-        (name, Box::new(move |env, scene| client.process(env, scene)) as ClientMain)
+        (name, of_workload(index, Box::new(move |env, scene| client.process(env, scene))))
     });
     let add = |(name, main): (String, ClientMain)| {
         let scene = Scene { recorder: scene.recorder.of_client(&name), ..scene.clone() };
         world.add_node(&name, Arc::new(move |env, _| main(env, scene.clone())))
     };
     clients(scenario, scene).into_iter().chain(custom).map(add).collect()
+}
+
+/// Lets what a client gets done count for the workload with this index.
+fn of_workload(index: usize, main: ClientMain) -> ClientMain {
+    Box::new(move |env, scene| main(env, Scene { recorder: scene.recorder.of_workload(index), ..scene }))
 }
 
 /// The clients of the scenario, with unique names.
@@ -197,7 +202,8 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
         *count += 1;
         format!("{prefix}-{count}")
     };
-    for workload in &scenario.workloads {
+    for (index, workload) in scenario.workloads.iter().enumerate() {
+        let first = clients.len();
         match workload.clone() {
             Workload::Produce(workload) => clients.extend((0..workload.clients).map(|number| {
                 let workload = workload.clone();
@@ -258,6 +264,8 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
                 ("admin", Box::new(main) as ClientMain)
             })),
         }
+        let added = clients.split_off(first);
+        clients.extend(added.into_iter().map(|(kind, main)| (kind, of_workload(index, main))));
     }
     let is_controlled = scene.shared.mailbox(|mailbox| !mailbox.ports.is_empty());
     for (index, order) in planned_with(scenario, if is_controlled { JOINING_BY_HAND } else { 0 }) {
@@ -278,7 +286,7 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
             }
             _ => continue,
         };
-        clients.push(("member", main));
+        clients.push(("member", of_workload(index, main)));
     }
     let mut counts: LeanMap<&str, u32> = LeanMap::new();
     let named = clients.into_iter().map(|(kind, main)| {

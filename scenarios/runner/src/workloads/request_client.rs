@@ -92,7 +92,7 @@ impl Caller {
         self.call.sent = self.scene.now();
         let response = Box::pin(client.call(u16::try_from(self.call.broker.0 - 1).ok()?, version, request)).await;
         self.call.ended = self.scene.now();
-        response.ok()
+        response.inspect(|_| self.scene.recorder.count_response()).ok()
     }
 
     /// Has the last response checked.

@@ -1,5 +1,7 @@
 //! Exit code 0 needs evidence: for the application as it is now, for the campaign that was asked for, and for each result.
 
+mod declared;
+mod drawn_scenarios;
 mod property;
 
 use crate::guests::user;
@@ -11,7 +13,7 @@ const COPIES: &str = "--copies in:out --expect at-least-once";
 /// Both scripts read the whole input. They have the same size, so that only their contents differ.
 const COPIES_ALL: &str = "PARTITION=0 ./copy\nPARTITION=1 COPYING=1 ./copy\n";
 const DROPS_HALF: &str = "PARTITION=0 ./copy\nPARTITION=1 DISCARD=1 ./copy\n";
-const NOT_JUDGED: &str = "The result of the application was not checked; add --check.";
+const NOT_JUDGED: &str = "the result of the application was not checked; add --check";
 
 fn explore(flags: &str) -> String {
     format!("explore one.toml --runs 2 --no-shrink {TOPICS} {COPIES} {flags} -- sh app.sh")
@@ -200,11 +202,11 @@ fn the_recipe_for_slurm_judges_only_the_campaign_of_its_call() {
 
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
-fn every_format_says_that_nothing_has_judged_the_result_and_none_counts_lost_records() {
+fn a_run_that_feeds_and_checks_nothing_is_inconclusive_in_every_format_and_counts_no_lost_records() {
     let user = user("", DROPS_HALF);
     let printed = |format: &str, command: &str| {
         let trial = user.command(&format!("--format {format} {command} {TOPICS} --feed in --records 20 -- sh app.sh"));
-        crate::user::printed(trial, 0)[0].clone()
+        crate::user::printed(trial, 11)[0].split_whitespace().collect::<Vec<_>>().join(" ")
     };
     for command in ["run one.toml --seed 1", "explore one.toml --runs 1", "hunt one.toml --runs 1"] {
         for format in ["text", "junit", "github"] {
@@ -212,9 +214,9 @@ fn every_format_says_that_nothing_has_judged_the_result_and_none_counts_lost_rec
             assert!(text.contains(NOT_JUDGED) && !text.contains("records lost"), "{command}: {text}");
         }
         let verdict: Value = printed("json", command).parse().unwrap();
-        assert_eq!((&verdict["verdict"], statuses(&verdict, "result")), (&"pass".into(), vec!["not-checked"]));
+        assert_eq!((&verdict["verdict"], statuses(&verdict, "result")), (&"inconclusive".into(), vec!["not-checked"]));
     }
-    assert!(printed("text", "--quiet run one.toml --seed 1").contains("result not checked"));
+    assert!(printed("text", "--quiet run one.toml --seed 1").starts_with("INCONCLUSIVE"));
     for page in ["hunt.html", "campaign-0000000000000000.html", "one-0000000000000001/report.html"] {
         assert!(user.read(&format!("target/trial/{page}")).contains(NOT_JUDGED), "{page}");
     }

@@ -1,11 +1,11 @@
 //! A faulty subject and its corrected version, each under drawn options.
 //!
 //! If the options allow a complete run, the faulty subject gets exit code 10 and the correct one 0. With any options, the correct subject
-//! never gets 10, and the faulty one passes only if the verdict names what was not checked.
+//! never gets 10, and the faulty one never passes.
 //!
 //! `VERDICT_SEED` is the first seed, and `VERDICT_SEEDS` the number of cases.
 
-use super::{COPIES, COPIES_ALL, DROPS_HALF, NOT_JUDGED, TOPICS, all_guarantees};
+use super::{COPIES, COPIES_ALL, DROPS_HALF, TOPICS, all_guarantees};
 use crate::user::User;
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
@@ -70,8 +70,14 @@ struct Case {
 
 const NO_TIME: &str = "0.001ms";
 
-fn pick<T: Copy>(random: &mut ChaCha8Rng, choices: &[T]) -> T {
+pub(super) fn pick<T: Copy>(random: &mut ChaCha8Rng, choices: &[T]) -> T {
     choices[(random.next_u64() % choices.len() as u64) as usize]
+}
+
+pub(super) fn seeds() -> std::ops::Range<u64> {
+    let number = |name: &str, default: u64| std::env::var(name).map_or(default, |text| text.parse().unwrap());
+    let first = number("VERDICT_SEED", 0);
+    first..first + number("VERDICT_SEEDS", SAMPLE)
 }
 
 impl Case {
@@ -221,11 +227,7 @@ impl Case {
             assert_eq!(code, if self.is_faulty { 10 } else { 0 }, "{context}");
         }
         assert!([0, 10, 11].contains(&code) && (self.is_faulty || code != 10), "{context}");
-        if self.is_faulty && code == 0 {
-            // Only a result that the user has not asked to judge can be faulty in a pass.
-            let names_gap = printed.to_lowercase().contains(NOT_JUDGED.to_lowercase().trim_end_matches('.'));
-            assert!(!self.judges_result && names_gap && !printed.contains("records lost"), "{context}");
-        }
+        assert!(code != 0 || !self.is_faulty && self.judges_result, "{context}");
 
         // Each format agrees with the exit code.
         match self.format {
@@ -249,11 +251,9 @@ impl Case {
 
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
-fn no_option_turns_a_faulty_subject_into_a_silent_pass_or_a_correct_one_into_a_failure() {
-    let number = |name: &str, default: u64| std::env::var(name).map_or(default, |text| text.parse().unwrap());
-    let first = number("VERDICT_SEED", 0);
+fn no_option_turns_a_faulty_subject_into_a_pass_or_a_correct_one_into_a_failure() {
     let mut counts = std::collections::BTreeMap::new();
-    for case in (first..first + number("VERDICT_SEEDS", SAMPLE)).map(Case::draw) {
+    for case in seeds().map(Case::draw) {
         let user = if case.subject == Subject::Application { crate::guests::user("", "") } else { User::new() };
         *counts.entry((case.is_faulty, case.is_complete(), case.check(&user))).or_insert(0) += 1;
     }

@@ -13,6 +13,9 @@ use std::time::Duration;
 const COMPARED_VALUES: &str = "Values were compared, because each copy has the value of a record with its key. \
     If the application computes its values, add --changes-values";
 
+const UNEXPLAINED_VALUES: &str = "the application wrote one value of a key in place of another, without reading it \
+    again. If it computes its values, add --changes-values; otherwise it copies the wrong ones";
+
 /// The records of the input that must have a copy.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Due {
@@ -59,12 +62,15 @@ impl Feed {
         out: &mut Judged,
     ) -> Option<Shortfall> {
         let (input, output) = (&self.input, self.output());
-        let Traces { wanted, keys: traces, aborted, keeps_values } = self.traces(seen, activity, wall_ms);
+        let Traces { wanted, keys: traces, aborted, keeps_values, has_unexplained_values } =
+            self.traces(seen, activity, wall_ms);
         if wanted.is_empty() {
             out.gaps.push(format!("nothing was written to {input}, so no copy was checked"));
             return None;
         }
-        if !keeps_values && traces.len() < wanted.len() {
+        if has_unexplained_values {
+            out.gaps.push(UNEXPLAINED_VALUES.to_owned());
+        } else if !keeps_values && traces.len() < wanted.len() {
             let text = "The application changes values, so the copies of a repeated or missing key were only counted. \
                 A doubled record can hide a lost one.";
             out.assumptions.push(reports::AssumptionKind::NotSearched.decisive(text.to_owned()));

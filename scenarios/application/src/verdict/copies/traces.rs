@@ -36,6 +36,9 @@ pub(super) struct Traces<'a> {
     pub(super) aborted: KeyTrace<'a>,
     /// Each copy has the value of a record with its key. Otherwise only the number of a key's copies shows anything.
     pub(super) keeps_values: bool,
+    /// A value stands in for another, more often than the application has read or retried it. Either the application
+    /// computes its values, or it copies the wrong ones.
+    pub(super) has_unexplained_values: bool,
 }
 
 /// What happened to one key in the output.
@@ -170,11 +173,21 @@ impl Feed {
             let of_records = trace.records.iter().map(|index| wanted[*index].value);
             [of_records.collect(), trace.found.values().map(|value| seen.payload(*value)?.value).collect()]
         };
-        let keeps_values = !activity.changes_values
+        let has_known_values = !activity.changes_values
             && keys.iter().map(values).all(|[mut of_records, copies]| {
                 of_records.sort();
                 copies.iter().all(|copy| of_records.binary_search(copy).is_ok())
             });
+        let fetches = fetch_counts(seen);
+        let has_unexplained_values = has_known_values
+            && keys.iter().any(|trace| {
+                let [of_records, copies] = values(trace);
+                let fetched = trace.records.iter().map(|index| fetches.get(&wanted[*index].place?).copied());
+                let reads = fetched.map(|count| count.unwrap_or(1));
+                let retries = trace.sends.iter().filter(|(op, ..)| op.outcome != Outcome::Ok).count();
+                is_unexplained(of_records.into_iter().zip(reads), &copies, retries)
+            });
+        let keeps_values = has_known_values && !has_unexplained_values;
         for trace in &mut keys {
             let [of_records, copies] =
                 values(trace).map(|values| if keeps_values { values } else { vec![None; values.len()] });
@@ -184,7 +197,7 @@ impl Feed {
             let partition = |index: &usize| wanted[*index].place.map(|(partition, _)| partition);
             trace.is_out_of_order &= trace.records.iter().all(|index| partition(index) == partition(&trace.records[0]));
         }
-        Traces { wanted, keys, aborted: aborted.unwrap_or_default(), keeps_values }
+        Traces { wanted, keys, aborted: aborted.unwrap_or_default(), keeps_values, has_unexplained_values }
     }
 
     /// Our own records, and then those of the application that a consumer with read_committed gets.
@@ -256,9 +269,51 @@ impl Feed {
     }
 }
 
+/// How often the application has fetched each record.
+fn fetch_counts(seen: &Seen<'_>) -> LeanMap<(TopicIdPartition, Offset), usize> {
+    let mut counts = LeanMap::new();
+    for op in &seen.history.ops {
+        if let OpKind::Poll(poll) = &op.kind
+            && !poll.is_final
+        {
+            poll.records.iter().for_each(|read| *counts.entry((poll.partition, read.offset)).or_default() += 1);
+        }
+    }
+    counts
+}
+
+/// Whether a key has enough copies, but lacks a value, and has another one more often than its reads and the `retries`
+/// of sends explain. `records` has the value of each record of the key, and how often the application has read it.
+fn is_unexplained(records: impl Iterator<Item = (Option<u64>, usize)>, copies: &[Option<u64>], retries: usize) -> bool {
+    // The numbers of records, reads and copies with each value.
+    let mut counts = LeanMap::<Option<u64>, [usize; 3]>::new();
+    for (value, reads) in records {
+        let [of_records, of_reads, _] = counts.entry(value).or_default();
+        *of_records += 1;
+        *of_reads += reads;
+    }
+    copies.iter().for_each(|value| counts.entry(*value).or_default()[2] += 1);
+
+    let has_enough = copies.len() >= counts.values().map(|[records, ..]| records).sum();
+    has_enough
+        && counts.values().any(|[records, _, copies]| copies < records)
+        && counts.values().any(|[_, reads, copies]| *copies > reads + retries)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_second_read_or_a_retry_explains_a_repeated_value() {
+        let is_unexplained = |reads, copies: &[u64], retries| {
+            let copies = Vec::from_iter(copies.iter().copied().map(Some));
+            is_unexplained([(Some(9), reads), (Some(5), 1)].into_iter(), &copies, retries)
+        };
+        assert!(is_unexplained(1, &[9, 9], 0));
+        assert!(!is_unexplained(2, &[9, 9], 0) && !is_unexplained(1, &[9, 9], 1));
+        assert!(!is_unexplained(1, &[9], 0) && !is_unexplained(1, &[9, 9, 5], 0));
+    }
 
     #[test]
     fn a_repeated_copy_hides_neither_a_missing_one_nor_the_order() {

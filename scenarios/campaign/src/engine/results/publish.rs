@@ -117,7 +117,10 @@ pub fn publish_run(report: &RunReport, folder: Option<&Path>, took: Duration, fo
     let mut summary = Summary::default();
     summary.take(&done);
     let folders = folder.map(|folder| (done.signature(), folder.display().to_string())).into_iter().collect();
-    print_for_ci(&summary.report(&folders, false), format)
+    let mut campaign = summary.report(&folders, false);
+    // No other run can make up for a nemesis that has not fired.
+    campaign.require(report.requirements().into_iter().filter(|listed| listed.kind == RequirementKind::Nemesis));
+    print_for_ci(&campaign, format)
 }
 
 fn print_for_ci(report: &CampaignReport, format: Format) -> Result<()> {
@@ -126,7 +129,7 @@ fn print_for_ci(report: &CampaignReport, format: Format) -> Result<()> {
         return Ok(());
     }
     // `out!` would escape these commands.
-    let _ = std::io::stdout().write_all(secrets::known().hide(&campaign::github_annotations(report)).as_bytes());
+    scenarios_program::output::to_stdout(secrets::known().hide(&campaign::github_annotations(report)).as_bytes());
 
     // Outside GitHub Actions, the summary of the job goes to stdout.
     let summary = campaign::github_summary(report);

@@ -6,6 +6,7 @@
 mod faults;
 mod input_rates;
 mod input_shapes;
+mod own_faults;
 mod shrink;
 mod source;
 

@@ -6,7 +6,7 @@ use super::faults::services::System;
 use super::faults::timing::Subject;
 use super::{Attempt, DURATION, Hunter};
 use crate::engine::{Failure, Keeping, Reduction, Source};
-use crate::plan::{Identity, seed_of};
+use crate::plan::{Identity, declared, seed_of};
 use crate::record::{Record, VariantFile};
 use crate::sources::corpus::Choice;
 use broker_types::lean::LeanMap;
@@ -59,6 +59,7 @@ impl Source for Hunt {
 
     fn identify(&self, plan: &mut Identity) {
         plan.is_hunt = true;
+        plan.declared = declared::of(&self.hunter.base.scenario);
     }
 
     fn arguments(&self) -> String {
@@ -315,6 +316,7 @@ impl FaultyRuns {
             run = Some(attempt.run);
         }
 
+        record.exercised = super::own_faults::exercised(&hunter.base.scenario, spec, record);
         let drawn =
             spec.scenario.steps.iter().map(|step| step.action.word()).filter(|word| !["heal", "check"].contains(word));
         for kind in self.kinds.iter().copied().chain(drawn) {

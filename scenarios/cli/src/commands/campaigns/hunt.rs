@@ -176,7 +176,7 @@ fn simulated(args: &HuntArgs, common: &Common) -> Result<(Scenario, ClientSpec)>
         None => Scenario { name: "hunt".to_owned(), ..real_time_application::healthy() },
     };
     let named = args.scenario.as_deref().unwrap_or("hunt");
-    simulated_application::adapt(&mut scenario, named, &application, common)?;
+    simulated_application::adapt(&mut scenario, named, &application)?;
     Settings::read_for_hunt(&args.settings, Some(&application))?.apply(named, &mut scenario, None)?;
 
     simulated_application::mark_complete(&mut application);

@@ -15,7 +15,6 @@ use scenarios_file::NO_MUTANT;
 use scenarios_program::{Error, Result};
 use scenarios_runner::bench::real_time;
 use std::io;
-use std::io::Write;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use crate::lessons::{Lesson, lesson};
 use scenarios_application::real_time::serve_playground;
 use scenarios_program::{Error, Result};
 use std::io;
-use std::io::{IsTerminal, Write};
+use std::io::IsTerminal;
 use std::path::Path;
 
 /// They are included here, so that a change of the page does not compile the WebAssembly again.

@@ -6,7 +6,6 @@ use crate::inputs::stored_report;
 use clap::Args;
 use reports::diff::{Side, diff as compare, diff_json};
 use scenarios_program::{Error, Result};
-use std::io::Write;
 use std::path::PathBuf;
 
 #[derive(Args, Debug, Clone)]

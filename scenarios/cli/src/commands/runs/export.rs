@@ -8,7 +8,6 @@ use clap::{Args, ValueEnum};
 use reports::export;
 use scenarios_program::shell::quote_path;
 use scenarios_program::{Error, Result};
-use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -22,7 +22,6 @@ use scenarios_spec::stored::SPEC;
 use serde::Serialize;
 use std::ffi::OsStr;
 use std::io;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

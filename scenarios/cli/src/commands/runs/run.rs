@@ -11,7 +11,7 @@ use clap::Args;
 use reports::RunReport;
 use reports::text::{number, seconds};
 use scenarios_application::Finished;
-use scenarios_campaign::engine::publish_run;
+use scenarios_campaign::engine::{create_folder, publish_run};
 use scenarios_campaign::record::FixTest;
 use scenarios_campaign::swarm;
 use scenarios_program::shell::{program, quote_path};
@@ -124,7 +124,6 @@ pub(crate) fn run(args: &RunArgs, common: &Common) -> Result<Requirements> {
     let out = if args.no_files { PathBuf::new() } else { new_folder(args.out.as_deref(), &scenario.name, seed)? };
     let has_guest_logs = !args.no_files && (application.is_some() || settings.software.apache.is_some());
     if has_guest_logs {
-        simulated_application::create_out(&out)?;
         // The line that a hunt prints reads the scenario from the folder that was just replaced. It must still work after Ctrl+C.
         let _ = spec.save_scenario(&out);
     }
@@ -228,19 +227,21 @@ fn default_dir(name: &str, seed: u64) -> PathBuf {
     PathBuf::from("target/trial").join(format!("{name}-{seed:016x}"))
 }
 
-/// The folder for the run's files. The default one is replaced; one given by `--out` must not exist.
+/// Creates the folder for the run's files. The default one is replaced; one given by `--out` must not exist.
 pub(crate) fn new_folder(out: Option<&Path>, name: &str, seed: u64) -> Result<PathBuf> {
-    match out {
+    let dir = match out {
         Some(dir) if dir.exists() => {
-            Err(Error::Usage(format!("{} already exists; choose a new folder or omit --out", dir.display())))
+            return Err(Error::Usage(format!("{} already exists; choose a new folder or omit --out", dir.display())));
         }
-        Some(dir) => Ok(dir.to_owned()),
+        Some(dir) => dir.to_owned(),
         None => {
             let dir = default_dir(name, seed);
             let _ = std::fs::remove_dir_all(&dir);
-            Ok(dir)
+            dir
         }
-    }
+    };
+    create_folder(&dir)?;
+    Ok(dir)
 }
 
 /// Opens a file or a URL as the desktop does. Returns false if that is not possible.

@@ -15,7 +15,6 @@ use scenarios_campaign::shrink::{FILE, Job, NotShrunk, Shrunk, Size};
 use scenarios_file::Scenario;
 use scenarios_program::{Error, Result};
 use scenarios_spec::RunSpec;
-use std::io::Write;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -66,7 +65,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<()> {
     let default_dir = || PathBuf::from(format!("target/trial/{}-{seed:016x}-shrunk", scenario.name));
     let dir = args.out.clone().unwrap_or_else(default_dir);
     if application.is_some() {
-        args.out.as_deref().map_or(Ok(()), simulated_application::create_out)?;
+        args.out.as_deref().map_or(Ok(()), scenarios_campaign::engine::create_folder)?;
     }
     watch_signals();
     let mut status = Status { progress: common.progress(), printed: None, runs_since: 0 };

@@ -5,7 +5,6 @@ use broker_types::Mark;
 use reports::text::{labeled, moment};
 use reports::{FaultLine, RunReport};
 use scenarios_file::{Scenario, Trigger};
-use std::io::Write;
 
 /// A requirement of the scenario that the run did not meet.
 pub(crate) struct Unproven {

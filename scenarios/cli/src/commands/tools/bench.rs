@@ -5,7 +5,6 @@ use broker_types::lean::LeanMap;
 use clap::Args;
 use scenarios_runner::bench::{Figures, beside_idle_partitions, measure};
 use serde_json::json;
-use std::io::Write;
 
 #[derive(Args, Debug, Clone)]
 pub(crate) struct BenchArgs {

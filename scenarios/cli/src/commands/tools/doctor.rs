@@ -16,7 +16,6 @@ use scenarios_campaign::record::determinism::{
 use scenarios_program::Result;
 use scenarios_runner::phases::Options;
 use serde_json::json;
-use std::io::Write;
 use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::Arc;

@@ -44,6 +44,35 @@ pub enum Workload {
 }
 
 impl Workload {
+    /// The key in a scenario file.
+    #[must_use]
+    pub fn word(&self) -> &'static str {
+        match self {
+            Workload::Produce(_) => "produce",
+            Workload::Consume(_) => "consume",
+            Workload::AdminChurn(_) => "admin-churn",
+            Workload::Transform(_) => "consume-transform-produce",
+            Workload::Transfer(_) => "transfer",
+            Workload::ListAppend(_) => "list-append",
+            Workload::Query(_) => "query",
+            Workload::AdminRequests(_) => "admin-requests",
+            Workload::Access(_) => "access",
+            Workload::ShareConsume(_) => "share-consume",
+        }
+    }
+
+    /// Whether the clients of the workload write to this topic.
+    #[must_use]
+    pub fn writes_to(&self, topic: &str) -> bool {
+        match self {
+            Workload::Produce(produce) => produce.topic == topic,
+            Workload::Transform(transform) => transform.to == topic,
+            Workload::Transfer(transfer) => transfer.topic == topic,
+            Workload::ListAppend(append) => append.topics.iter().any(|own| own == topic),
+            _ => false,
+        }
+    }
+
     /// The topics that its members subscribe to. Empty without a group.
     pub fn subscribed(&self) -> Vec<&str> {
         match self {

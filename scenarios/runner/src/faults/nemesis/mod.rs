@@ -11,4 +11,5 @@ mod schedule;
 mod tests;
 
 pub use resolve::resolve;
+pub(crate) use resolve::{MAX_DRAWS, forbidden};
 pub use schedule::{Origin, Schedule, ScheduledStep};

@@ -14,7 +14,7 @@ use scenarios_file::*;
 use std::collections::BTreeSet;
 
 /// The limit for one rule in one run.
-const MAX_DRAWS: usize = 1_000;
+pub(crate) const MAX_DRAWS: usize = 1_000;
 /// The shortest gap between two draws. No fault starts this close to the end of the run.
 const SHORTEST_NANOS: u64 = 1_000_000;
 /// A range is wide if its maximum is at least this many times its minimum.
@@ -51,6 +51,7 @@ pub fn resolve(scenario: &Scenario, mut stream: impl FnMut(&str) -> ChaCha8Rng) 
     }
     let mut rules = Vec::new();
     let mut moments = Vec::new();
+    let mut exhausted = Vec::new();
     for (index, rule) in scenario.nemesis.iter().enumerate() {
         let Pool { word, nodes, every, lasts, .. } = rule.pool();
         let mut rng = stream(&format!("nemesis/{index}/{word}"));
@@ -62,6 +63,9 @@ pub fn resolve(scenario: &Scenario, mut stream: impl FnMut(&str) -> ChaCha8Rng) 
                 break;
             }
             moments.push((at, index, draw, lasts));
+            if draw + 1 == MAX_DRAWS && at.saturating_add(every.max.nanos()) < end {
+                exhausted.push((index, SimDuration::from_nanos(at)));
+            }
         }
         rules.push((rule, pool(nodes, &scenario.cluster), rng));
     }
@@ -79,7 +83,21 @@ pub fn resolve(scenario: &Scenario, mut stream: impl FnMut(&str) -> ChaCha8Rng) 
     }
     // The sort is stable: at the same time, steps of the file come before draws.
     timed.sort_by_key(|(at, _)| *at);
-    Schedule { steps: timed.into_iter().map(|(_, step)| step).chain(waiting).collect() }
+    Schedule { steps: timed.into_iter().map(|(_, step)| step).chain(waiting).collect(), exhausted }
+}
+
+/// The indexes of the nemeses that the fault budget forbids even while no other fault is active.
+pub(crate) fn forbidden(scenario: &Scenario) -> Vec<usize> {
+    let end = scenario.run.duration.nanos();
+    let is_forbidden = |rule: &NemesisRule| {
+        let Pool { nodes, lasts, .. } = rule.pool();
+        let moment =
+            Moment { rule, at: 0, lasts: lasts.map(|range| range.min.nanos()), end, cluster: &scenario.cluster };
+        // The random numbers only choose among the allowed nodes.
+        let mut rng = sim::Seed(0).stream("budget");
+        moment.draw(&pool(nodes, &scenario.cluster), &mut rng, &mut FaultBudget::of(scenario)).is_none()
+    };
+    (0..scenario.nemesis.len()).filter(|index| is_forbidden(&scenario.nemesis[*index])).collect()
 }
 
 /// Uniform from 0 to `bound`, exclusive; 0 if `bound` is 0.

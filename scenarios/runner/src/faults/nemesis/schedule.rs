@@ -1,6 +1,6 @@
 //! The faults and operations of a run, with their times.
 
-use scenarios_file::{Action, Scenario, Step, Trigger};
+use scenarios_file::{Action, Scenario, SimDuration, Step, Trigger};
 use serde::Serialize;
 
 /// The result of [`resolve`](super::resolve). It has no targets such as `any broker`, but it can have roles.
@@ -9,6 +9,9 @@ use serde::Serialize;
 pub struct Schedule {
     /// First the steps with a time, in order of time; then those that wait for a predicate, in the order of the file.
     pub steps: Vec<ScheduledStep>,
+    /// The index of each nemesis that has used up its draws before the end of the run, and the time of its last draw.
+    #[serde(skip)]
+    pub exhausted: Vec<(usize, SimDuration)>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]

@@ -34,6 +34,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     let Setup { scenario, cluster, scene, .. } = setup;
     let world = &cluster.world;
     setup.status.enter(Phase::FinalChecks);
+    scene.recorder.begin_probes();
     let mut readable = ReadablePartitions::ask(setup).await;
     let late = readable.late();
     let mut canaries = setup
@@ -132,12 +133,13 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
         readable: readable.results(),
         ..end_state(cluster, canaries, convergence)
     };
-    let (faults, without_effect) = recovery.faults.account();
+    let faults = recovery.faults.account();
+    setup.notes().results.extend(recovery.faults.results(scenario, &faults));
     setup.notes().faults = faults;
     let evidence = setup.notes().evidence(scenario, state, reached_end.into_iter().collect());
     let partitions = topics.iter().flat_map(|(_, topic)| groups::partitions(setup, &topic.name));
     let unread = workloads::unread(&evidence.context, partitions.map(|(_, id)| id));
-    Evidence { without_effect, in_sync: recovery.in_sync.map(moment), ..evidence.lacking(unread) }
+    Evidence { in_sync: recovery.in_sync.map(moment), ..evidence.lacking(unread) }
 }
 
 /// Sends one record with acks=all to each of these partitions, to show that the cluster works.

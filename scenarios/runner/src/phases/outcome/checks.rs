@@ -1,18 +1,15 @@
 //! Runs the checks that need the whole run, and collects the requirements of its verdict.
 
-use crate::cluster::derived;
 use crate::history::moment;
 use crate::history::wire::Details;
 use crate::phases::clients::{Clients, Judged, Seen};
 use crate::phases::evidence::Evidence;
 use crate::phases::judge_failures;
 use crate::phases::options::Options;
-use checker::{
-    CheckInfo, CheckResult, Harmed, History, Progress, Reason, RequirementKind, Requirements, SimTime, cite,
-};
+use checker::{CheckInfo, CheckResult, Harmed, History, Reason, RequirementKind, Requirements, SimTime, Status, cite};
 use reports::Assumption;
 use reports::account::{Entry, Kind};
-use scenarios_file::{EventKind, NamedMark, Scenario, Workload};
+use scenarios_file::Scenario;
 use sim::NodePanic;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -114,10 +111,14 @@ pub(super) fn check_run(
     let mut marks: BTreeMap<String, u64> =
         evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).collect());
     marks.extend(of_clients.marks);
-    let (missing, unobservable) = missing_marks(scenario, &marks, evidence);
-    let progress = progress(scenario, options, evidence, missing);
-    requirements.extend(progress.requirements());
-    requirements.extend(achieved(scenario, &marks, &evidence.faults, &progress));
+    requirements.extend(super::requirements::of_run(scenario, options.workloads.len(), evidence, &checks, &marks));
+    let unobservable = requirements.iter().filter_map(|listed| match &listed.status {
+        Status::NotChecked { reason, required: false } if is_expected_mark(scenario, &listed.name) => {
+            Some(reason.clone())
+        }
+        _ => None,
+    });
+    let unobservable: Vec<String> = unobservable.collect();
     requirements.extend(of_clients.requirements);
 
     CheckedRun {
@@ -145,6 +146,10 @@ fn add_replaced_records(checks: &mut [CheckResult], seen: &Seen<'_>) {
     }
 }
 
+fn is_expected_mark(scenario: &Scenario, name: &str) -> bool {
+    scenario.expect.marks.iter().any(|mark| mark.0.name() == name)
+}
+
 /// Discards the results of the checks that the broker's software turns off, or whose facts are incomplete.
 fn clear_unreliable(checks: &mut [CheckResult], evidence: &Evidence) {
     // Without all facts, a finding may be a legal loss that the checker has missed. The quorum has no legal losses.
@@ -156,55 +161,6 @@ fn clear_unreliable(checks: &mut [CheckResult], evidence: &Evidence) {
             *check = CheckResult::new(&check.id);
         }
     }
-}
-
-/// The expected coverage points that the run missed, and a sentence for each point that cannot be observed.
-fn missing_marks(
-    scenario: &Scenario,
-    marks: &BTreeMap<String, u64>,
-    evidence: &Evidence,
-) -> (Vec<String>, Vec<String>) {
-    let reports_facts = evidence.shared.behavior().reports_facts();
-    let absent = scenario.expect.marks.iter().filter(|mark| !marks.contains_key(&mark.to_string()));
-    let (missing, unobservable): (Vec<&NamedMark>, _) =
-        absent.partition(|mark| reports_facts || derived::is_seen(EventKind::Mark(mark.0)));
-    let sentence = |mark| format!("No file or message shows whether the run reached the coverage point {mark}.");
-    (missing.iter().map(ToString::to_string).collect(), unobservable.iter().map(sentence).collect())
-}
-
-/// What the clients and the faults achieved, and what the scenario expects of them.
-fn progress(scenario: &Scenario, options: &Options, evidence: &Evidence, missing_marks: Vec<String>) -> Progress {
-    let (acked, read) = evidence.recorder.counts();
-    let has = |kind: fn(&Workload) -> bool| scenario.workloads.iter().any(kind);
-    Progress {
-        acked,
-        read,
-        // A custom workload may only produce or only consume.
-        produces: has(|workload| matches!(workload, Workload::Produce(_)) || workload.transactional().is_some())
-            || (!options.workloads.is_empty() && read == 0),
-        consumes: has(|workload| matches!(workload, Workload::Consume(_)) || workload.transactional().is_some()),
-        stuck: evidence.stuck.clone(),
-        missing_marks,
-        faults_without_effect: evidence.without_effect.clone(),
-    }
-}
-
-/// The required faults that had an effect, and the expected marks that were reached. `progress` has the others.
-fn achieved(
-    scenario: &Scenario,
-    marks: &BTreeMap<String, u64>,
-    faults: &[reports::FaultLine],
-    progress: &Progress,
-) -> Requirements {
-    let mut all = Requirements::default();
-    let required = faults.iter().filter(|fault| fault.required).count() as u64;
-    if required > 0 && progress.faults_without_effect.is_empty() && progress.stuck.is_none() {
-        all.add(RequirementKind::Fault.held("required-faults", required));
-    }
-    for mark in scenario.expect.marks.iter().map(ToString::to_string) {
-        all.extend(marks.get(&mark).map(|count| RequirementKind::Coverage.held(&mark, *count)));
-    }
-    all
 }
 
 /// A panic in a node is a crash of that node and a violation.

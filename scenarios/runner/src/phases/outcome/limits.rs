@@ -21,7 +21,7 @@ pub(crate) fn judge(report: &mut RunReport, limits: &BTreeMap<String, Limit>) {
     for (key, limit) in limits {
         let Some(kind) = Kind::ALL.iter().copied().find(|kind| kind.key() == *key) else {
             requirements
-                .add(RequirementKind::Limit.missing(key, &format!("`{key}` is not a measure of client impact")));
+                .set(RequirementKind::Limit.missing(key, &format!("`{key}` is not a measure of client impact")));
             continue;
         };
 
@@ -32,16 +32,16 @@ pub(crate) fn judge(report: &mut RunReport, limits: &BTreeMap<String, Limit>) {
         let doubt = account.doubt(kind).or((kind == Kind::OutOfOrder && !has_copies).then_some("it needs --copies"));
 
         if let Some(evidence) = kinds.find_map(|kind| excess(account, kind, key, *limit)) {
-            requirements.add(RequirementKind::Limit.violated(key, &format!("{AT_MOST}: {}", evidence[0])));
+            requirements.set(RequirementKind::Limit.violated(key, &format!("{AT_MOST}: {}", evidence[0])));
             let proof = cite::proof(|| [evidence, vec![cite::grouped_as(key)]].concat());
             check.opportunity(1);
             check.violate_and_keep(GUARANTEE, proof, None);
         } else if let Some(why) = doubt {
             check.not_judge(NO_EVIDENCE, 1);
             let reason = format!("the scenario limits {key}, which was not measured: {why}");
-            requirements.add(RequirementKind::Limit.missing(key, &reason));
+            requirements.set(RequirementKind::Limit.missing(key, &reason));
         } else {
-            requirements.add(RequirementKind::Limit.held(key, 1));
+            requirements.set(RequirementKind::Limit.held(key, 1));
             check.opportunity(1);
         }
     }

@@ -5,6 +5,9 @@ mod checks;
 mod limits;
 pub(crate) mod node_failures;
 mod report;
+mod requirements;
+
+pub(super) use requirements::shortfalls;
 
 use super::clients::Clients;
 use super::evidence::{Evidence, Notes};

@@ -203,8 +203,16 @@ fn client_results(history: &History, context: &Context, errors: BTreeMap<&'stati
     let mut results = ClientResults { committed, aborted, ..ClientResults::default() };
     // Records that were made from others.
     let mut copies = LeanSet::new();
+    // The places of the runner's probes. Neither they nor their copies are records of the clients.
+    let mut probes = LeanSet::new();
     for op in &history.ops {
         let outcomes = match &op.kind {
+            OpKind::Send(send) if context.is_probe(op.session) => {
+                probes.extend(send.offset.map(|offset| (send.partition, offset)));
+                continue;
+            }
+            OpKind::Send(send) if send.source.as_deref().is_some_and(|source| probes.contains(source)) => continue,
+            OpKind::EndTransaction(_) if context.is_probe(op.session) => continue,
             OpKind::Send(send) => {
                 copies.extend(send.source.is_some().then_some(send.value));
                 &mut results.sends

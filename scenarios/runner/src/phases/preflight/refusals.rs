@@ -1,4 +1,4 @@
-//! Workloads that the brokers would refuse with the scenario's configuration.
+//! Workloads that the brokers would refuse with the scenario's configuration, and nemeses that can never fire.
 
 use crate::cluster::properties;
 use crate::partition_rules;
@@ -58,6 +58,21 @@ pub fn refused_workloads(scenario: &Scenario) -> Vec<String> {
             .push(format!("transactional id {id}: `timeout` is {timeout}, but transaction.max.timeout.ms is {limit}"));
     }
     causes
+}
+
+/// One line for each nemesis that the fault budget never allows.
+pub fn refused_nemeses(scenario: &Scenario) -> Vec<String> {
+    if scenario.is_generated() || scenario.expect.verdict == ExpectedVerdict::Inconclusive {
+        return Vec::new();
+    }
+    let refusal = |index| {
+        format!(
+            "{} can never fire, because the fault budget allows none of its faults in this cluster; add nodes, \
+             replicas or members, or set `budget = \"none\"` in `[run]`",
+            crate::declared::nemesis(scenario, index)
+        )
+    };
+    crate::faults::nemesis::forbidden(scenario).into_iter().map(refusal).collect()
 }
 
 /// Why a workload cannot work with the retention or the compaction of its topic.
@@ -173,6 +188,7 @@ mod tests {
         for entry in scenarios_file::list_catalog() {
             let scenario = scenarios_file::find(&entry.name).unwrap().scenario;
             assert_eq!(refused_workloads(&scenario).concat(), "", "{}", entry.name);
+            assert_eq!(refused_nemeses(&scenario).concat(), "", "{}", entry.name);
             assert!(crate::cluster::refused_by_nodes(&scenario).is_none(), "{}", entry.name);
         }
     }

@@ -3,7 +3,7 @@
 mod requirements;
 
 use crate::baseline::Tally;
-use crate::plan::Identity;
+use crate::plan::{Identity, declared};
 use crate::record::determinism::Compared;
 use crate::record::{Done, Problem, Record};
 use checker::{RequirementKind, Verdict, exit};
@@ -105,6 +105,8 @@ pub struct Summary {
     pub(crate) slow: (u64, Option<(reports::Slow, String)>),
     pub(crate) assumptions: BTreeSet<reports::Assumption>,
     pub(crate) counts: Counts,
+    /// The number of runs of each scenario, and of those that have exercised each of its parts, by the name in the plan.
+    exercised: BTreeMap<String, u64>,
 }
 
 impl Summary {
@@ -146,6 +148,10 @@ impl Summary {
         self.add_evidence(record);
         self.tally.count(record);
         self.counts.add(record);
+        let parts = record.exercised.iter().map(|name| declared::full_name(&record.scenario, name));
+        for name in parts.chain([record.scenario.clone()]) {
+            *self.exercised.entry(name).or_default() += 1;
+        }
         let Record { k, scenario, reproduce, account, .. } = record;
         let sample = Sample { k: *k, scenario: scenario.clone(), seed, reproduce: reproduce.clone() };
         self.totals.account.add(account, &sample);
@@ -369,6 +375,7 @@ impl Summary {
         report.add_scenarios_without_run(plan.without_run(&self.finished), plan.needs_each);
         report.remarks.extend(self.changes(plan).map(|changes| changes.sentence("The runs")));
         report.require(self.requirements_of_plan(plan));
+        report.require(self.settle(&plan.declared, plan.shard.1 == 1 && !interrupted));
 
         if plan.is_hunt {
             (report.faults, report.has_outside_clients) = (self.totals.faults.clone(), true);

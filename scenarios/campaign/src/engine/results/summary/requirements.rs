@@ -232,6 +232,18 @@ impl Summary {
         if self.totals.runs == 0 { Vec::new() } else { checks.into_iter().map(requirement).collect() }
     }
 
+    /// Gives each requirement of a plan the status that the runs have shown. Only a campaign that `is_whole` needs them
+    /// all, because the other shards or the remaining runs could still exercise them.
+    pub(crate) fn settle(&self, declared: &Requirements, is_whole: bool) -> Vec<Requirement> {
+        let is_due = is_whole && self.totals.runs > 0 && self.failures.is_empty();
+        let settle = |listed: &Requirement| match self.exercised.get(&listed.name) {
+            Some(runs) => listed.kind.held(&listed.name, *runs),
+            None if is_due || listed.has_held() || listed.kind == Runs => listed.clone(),
+            None => listed.kind.skipped(&listed.name, CampaignReport::NOT_YET_EXERCISED),
+        };
+        declared.iter().map(settle).collect()
+    }
+
     /// The kinds of fault that a plan searches with.
     pub(crate) fn requirements_of_plan(&self, plan: &Identity) -> Vec<Requirement> {
         let with_effect = |kind: &str| self.totals.faults.get(kind).map_or(0, |runs| runs.took_effect);

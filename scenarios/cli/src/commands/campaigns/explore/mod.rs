@@ -13,9 +13,10 @@ use clap::Args;
 use reports::text::counted;
 use scenarios_application::simulated::Application;
 use scenarios_campaign::engine::{Campaign, Source};
-use scenarios_campaign::plan::{Named, Plan};
+use scenarios_campaign::plan::{Named, Plan, declared};
 use scenarios_campaign::sources::{Scenarios, crash_points};
 use scenarios_program::{Error, Result};
+use selection::Selection;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -107,7 +108,8 @@ pub(crate) fn explore(mut args: ExploreArgs, common: &Common) -> Result<Requirem
 
 fn plan(args: &ExploreArgs, application: Option<&Application>, common: &Common) -> Result<Plan> {
     let bug = selected_bug(args.bug.as_deref())?;
-    let mut scenarios = selection::select_with_settings(args, application, common)?;
+    let Selection { mut scenarios, left_out: mut declared } =
+        selection::select_with_settings(args, application, common)?;
     if args.campaign.accept.is_some() || args.baseline.version.is_some() {
         scenarios.iter_mut().for_each(Named::run_to_end);
     }
@@ -123,7 +125,11 @@ fn plan(args: &ExploreArgs, application: Option<&Application>, common: &Common) 
     let is_chosen = |name: &String| Path::new(name).is_dir() || scenarios.iter().any(|named| named.named == *name);
     let needs_each = args.scenarios.iter().any(is_chosen);
 
-    let mut plan = Plan { runs, bug, settings, needs_each, ..args.campaign.plan(scenarios) };
+    if needs_each && !args.crash_points {
+        declared.extend(scenarios.iter().flat_map(|named| declared::of(&named.scenario)));
+    }
+
+    let mut plan = Plan { runs, bug, settings, needs_each, declared, ..args.campaign.plan(scenarios) };
     if args.crash_points {
         aim_at_crash_points(&mut plan, args, application.is_some(), common)?;
     }
@@ -140,6 +146,7 @@ fn aim_at_crash_points(plan: &mut Plan, args: &ExploreArgs, has_command: bool, c
         Some(own) if plan.campaign == 0 => own,
         _ => plan.run(0).1,
     };
+    plan.declared.extend(crash_points::confirm(&named.spec(seed, plan.bug))?);
     let (points, chosen) = crash_points::choose(named.spec(seed, plan.bug), args.runs).map_err(Error::Usage)?;
     if !common.quiet {
         eprintln!("{} · seed {seed:016x} · {}", named.scenario.name, counted(points, "crash point"));

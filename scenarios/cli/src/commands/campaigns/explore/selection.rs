@@ -2,15 +2,34 @@
 
 use super::ExploreArgs;
 use crate::arguments::{Common, SettingArgs};
-use crate::inputs::selection::load_scenario;
+use crate::inputs::selection::{is_file, load_scenario};
 use crate::inputs::settings::Settings;
 use crate::inputs::{folders, simulated_application};
+use checker::{Requirement, RequirementKind, Requirements};
+use reports::text::{counted, list};
 use scenarios_application::simulated::Application;
 use scenarios_campaign::plan::{Named, interleaved};
 use scenarios_campaign::swarm;
-use scenarios_file::Software;
+use scenarios_file::{CatalogEntry, Software};
 use scenarios_program::{Error, Result};
 use std::path::Path;
+
+/// The scenarios of a campaign.
+pub(super) struct Selection {
+    pub(super) scenarios: Vec<Named>,
+    /// The scenarios that the command line covers, but that do not run.
+    pub(super) left_out: Requirements,
+}
+
+/// The requirement that stands for scenarios which do not run. A pass needs the user's own files.
+fn left_out(names: &[String], why: &str) -> Option<Requirement> {
+    let (files, built_in): (Vec<String>, _) = names.iter().cloned().partition(|name| is_file(name));
+    let count = (!built_in.is_empty()).then(|| counted(built_in.len() as u64, "built-in scenario"));
+    let has_files = !files.is_empty();
+    let what = list(&[files, Vec::from_iter(count)].concat());
+    let requirement = RequirementKind::Runs.missing(&names.join(", "), &format!("Left out {what}, because {why}"));
+    (!names.is_empty()).then(|| requirement.required_if(has_files))
+}
 
 /// Loads the named scenarios, or all scenarios of the catalog that should pass and are not slow.
 pub(crate) fn select(names: &[String], colored: bool) -> Result<Vec<Named>> {
@@ -59,8 +78,8 @@ fn expand(name: &str, tags: &[String]) -> Result<Vec<String>> {
     if entries.is_empty() {
         return Ok(vec![name.to_owned()]);
     }
-    let is_left_out = |tag: &String| ["slow", "fails-on-purpose"].contains(&tag.as_str()) && !tags.contains(tag);
-    Ok(interleaved(entries.into_iter().filter(|entry| !entry.tags.iter().any(is_left_out))))
+
+    Ok(interleaved(entries.into_iter().filter(|entry| !needs_name(entry, tags))))
 }
 
 /// Leaves out the files of other tools. A file that cannot be read counts, so that its error is shown.
@@ -79,9 +98,63 @@ pub(super) fn select_with_settings(
     args: &ExploreArgs,
     application: Option<&Application>,
     common: &Common,
-) -> Result<Vec<Named>> {
+) -> Result<Selection> {
+    let wanted = select_with_tags(args, application, common)?;
+    let mut names: Vec<String> = wanted.iter().map(|named| named.named.clone()).collect();
+    let scenarios = with_variants(wanted, args, application)?;
+    names.retain(|name| scenarios.iter().all(|named| named.named != *name));
+
+    let software = &scenarios[0].scenario.cluster.software;
+    let why = if software.has_upgrade() {
+        "they upgrade no node, or a version cannot run them"
+    } else {
+        "this broker cannot run them"
+    };
+    let mut left_out = Requirements::from_iter(left_out(&names, &format!("{why}; {}", how_to_ask(software))));
+    left_out.extend(args.scenarios.iter().filter_map(|name| only_by_name(name, &args.tags)));
+    Ok(Selection { scenarios, left_out })
+}
+
+/// The scenarios in a folder of the catalog that run only if the user names them or their tag.
+fn only_by_name(folder: &str, tags: &[String]) -> Option<Requirement> {
+    let is_catalog = !Path::new(folder).exists() && scenarios_file::find(folder).is_none();
+    let entries = scenarios_file::list_catalog().into_iter();
+    let skipped =
+        entries.filter(|entry| is_catalog && tags.is_empty() && entry.is_in(folder) && needs_name(entry, tags));
+    left_out(
+        &Vec::from_iter(skipped.map(|entry| entry.name)),
+        "they are slow or fail on purpose; name them to run them",
+    )
+}
+
+fn needs_name(entry: &CatalogEntry, tags: &[String]) -> bool {
+    entry.tags.iter().any(|tag| ["slow", "fails-on-purpose"].contains(&tag.as_str()) && !tags.contains(tag))
+}
+
+/// Each tag, and each name on the command line, must select a scenario.
+fn keep_tagged(scenarios: &mut Vec<Named>, args: &ExploreArgs) -> Result<()> {
+    if args.tags.is_empty() {
+        return Ok(());
+    }
+    if let Some(tag) = args.tags.iter().find(|tag| !scenarios.iter().any(|named| named.scenario.tags.contains(tag))) {
+        let why = format!("no scenario has such a tag: `{tag}`; `trial scenario list` shows those of the catalog");
+        return Err(Error::NothingSelected(why));
+    }
+    scenarios.retain(|named| named.scenario.tags.iter().any(|tag| args.tags.contains(tag)));
+    for name in &args.scenarios {
+        let covered = expand(name, &args.tags)?;
+        if !scenarios.iter().any(|named| covered.contains(&named.named)) {
+            return Err(Error::NothingSelected(format!(
+                "--tag selects nothing of {name}; remove that name, or add its tag"
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn select_with_tags(args: &ExploreArgs, application: Option<&Application>, common: &Common) -> Result<Vec<Named>> {
     if args.storms && application.is_none() {
-        return with_settings(vec![Named::storms()], (&args.settings, None), &|_| true);
+        return Ok(vec![Named::storms()]);
     }
     if application.is_some() && args.scenarios.is_empty() && args.tags.is_empty() && !args.swarm {
         return Err(Error::usage("name the scenarios for the command, or let `hunt` generate the faults"));
@@ -94,20 +167,25 @@ pub(super) fn select_with_settings(
         None if names.is_empty() => Vec::new(),
         None => select(&names, common.is_colored())?,
     };
-    scenarios.retain(|one| args.tags.is_empty() || one.scenario.tags.iter().any(|tag| args.tags.contains(tag)));
+    keep_tagged(&mut scenarios, args)?;
     if let Some(application) = application {
-        scenarios.iter_mut().try_for_each(|named| {
-            simulated_application::adapt(&mut named.scenario, &named.named, application, common)
-        })?;
+        scenarios
+            .iter_mut()
+            .try_for_each(|named| simulated_application::adapt(&mut named.scenario, &named.named, application))?;
     }
     if scenarios.is_empty() {
-        return Err(Error::NothingSelected(
-            "no scenario has such a tag; `trial scenario list` shows those of the catalog".to_owned(),
-        ));
+        return Err(Error::NothingSelected("these scenarios run only if you name each of them".to_owned()));
     }
+    Ok(scenarios)
+}
+
+/// Applies the settings, once for each value of `--compare`.
+fn with_variants(scenarios: Vec<Named>, args: &ExploreArgs, application: Option<&Application>) -> Result<Vec<Named>> {
     let Some((key, values)) = &args.compare else {
         let typed: &[String] = &args.scenarios;
-        return with_settings(scenarios, (&args.settings, application), &|scenario| typed.contains(&scenario.named));
+        return with_settings(scenarios, (&args.settings, application), &|scenario| {
+            args.storms || typed.contains(&scenario.named)
+        });
     };
     if scenarios.len() > 1 {
         return Err(Error::usage("--compare takes one scenario"));
@@ -128,7 +206,12 @@ pub(super) fn select_with_settings(
     Ok(variants)
 }
 
-/// Leaves out the scenarios that this broker cannot run, and says so.
+fn how_to_ask(software: &Software) -> String {
+    let flags: Vec<_> = software.flags().iter().map(|flag| scenarios_program::shell::quote(flag)).collect();
+    format!("`{} run NAME {}` says why", scenarios_program::shell::program(), flags.join(" "))
+}
+
+/// Leaves out the scenarios that this broker cannot run.
 fn runnable(mut scenarios: Vec<Named>, software: &Software, is_typed: &dyn Fn(&Named) -> bool) -> Result<Vec<Named>> {
     // Any other scenario would only test the older version.
     let is_idle = |one: &Named| {
@@ -140,23 +223,14 @@ fn runnable(mut scenarios: Vec<Named>, software: &Software, is_typed: &dyn Fn(&N
             one.named
         )));
     }
-    if let idle @ 1.. = scenarios.extract_if(.., |one| is_idle(one)).count() {
-        eprintln!("note: left out, because no node is upgraded: {}", reports::text::counted(idle as u64, "scenario"));
-    }
+    scenarios.retain(|named| !is_idle(named));
 
-    let all = scenarios.len();
     scenarios.retain(|one| is_typed(one) || scenarios_spec::refusals(software, &one.scenario).is_empty());
-    let why = format!(
-        "`{} run NAME {}` says why",
-        scenarios_program::shell::program(),
-        software.flags().iter().map(|flag| scenarios_program::shell::quote(flag)).collect::<Vec<_>>().join(" ")
-    );
     if scenarios.is_empty() {
+        let why = how_to_ask(software);
         return Err(Error::NothingSelected(format!("this broker can run none of the scenarios; {why}")));
     }
-    if scenarios.len() < all {
-        eprintln!("note: {} of {all} scenarios do not apply to this broker; {why}", all - scenarios.len());
-    }
+
     Ok(scenarios.into_iter().map(|one| one.on(software)).collect())
 }
 

@@ -17,7 +17,6 @@ use scenarios_program::shell::{program, quote_path};
 use scenarios_program::{Error, Result};
 use scenarios_runner::planted_bugs::PLANTED_BUGS;
 use serde_json::{Value, json};
-use std::io::Write;
 use std::path::Path;
 
 #[derive(Args, Debug, Clone)]

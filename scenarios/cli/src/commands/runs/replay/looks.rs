@@ -14,7 +14,6 @@ use scenarios_runner::node_names::node_name;
 use scenarios_runner::phases::Options;
 use scenarios_spec::{ClientSpec, RunSpec};
 use sim_guest::Visit;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

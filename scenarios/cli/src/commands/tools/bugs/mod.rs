@@ -21,7 +21,6 @@ use scenarios_program::Result;
 use scenarios_runner::phases::Options;
 use scenarios_runner::planted_bugs::{PLANTED_BUGS, PlantedBug};
 use serde_json::{Value, json};
-use std::io::Write;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 

@@ -14,7 +14,6 @@ use scenarios_program::Result;
 use scenarios_runner::bench::real_time;
 use scenarios_runner::planted_bugs::PlantedBug;
 use serde_json::{Value, json};
-use std::io::Write;
 
 /// The number of draws between two lines of progress.
 const PROGRESS_EVERY: u64 = 25;

@@ -9,7 +9,6 @@ use clap::Args;
 use reports::Checked;
 use scenarios_file::Bytes;
 use scenarios_program::{Error, Result};
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 pub(crate) use scenarios_spec::folder::HISTORY;

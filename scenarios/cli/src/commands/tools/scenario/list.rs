@@ -4,7 +4,6 @@ use crate::arguments::{Common, Format};
 use reports::text::counted;
 use scenarios_file::CatalogEntry;
 use scenarios_program::{Error, Result};
-use std::io::Write;
 
 /// The folders whose scenarios answer a user's question, in the order of the list. The others test our own code.
 const FOR_USERS: [&str; 12] = [

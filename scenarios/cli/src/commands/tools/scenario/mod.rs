@@ -11,7 +11,6 @@ use clap::Subcommand;
 use scenarios_campaign::swarm;
 use scenarios_file::ClientKind;
 use scenarios_program::{Error, Result};
-use std::io::Write;
 use std::path::PathBuf;
 
 #[derive(Subcommand, Debug, Clone)]
