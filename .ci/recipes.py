@@ -57,7 +57,10 @@ class Pipeline:
     def run(self, folder, script, may_fail, **variables):
         if sys.argv[1:] and "install.sh" in script:
             variables["PROGRAM"] = Path(sys.argv[1]).resolve()
-            script = 'install -D "$PROGRAM" kafka-trial/bin/trial'
+            script = 'install -D "$PROGRAM" kafka-trial/bin/trial && install -D /dev/null kafka-trial/share/agent.jar'
+        elif sys.argv[1:] and "kafka-trial/bin/trial explore" in script:
+            # A job that runs scenarios needs the agent that the release ships beside the program.
+            script += "\ntest -f kafka-trial/share/agent.jar"
         elif "install.sh" in script:
             script += f"\nkafka-trial/bin/trial --version | grep -F {COMMIT[:12]}"
         variables |= {"TRIAL_REPOSITORY": ROOT.as_uri(), "TRIAL_COMMIT": COMMIT}

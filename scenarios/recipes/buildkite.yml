@@ -5,20 +5,20 @@
 env:
   SEEDS: "2000"
 steps:
-  # All shards must run the same program.
+  # All shards must run the same program. Its folder also contains the Java agent.
   - key: install
     commands:
       - git clone -q --filter=blob:none --no-checkout "$TRIAL_REPOSITORY" trial-source
       - git -C trial-source checkout -q "$TRIAL_COMMIT"
       - trial-source/install.sh "$TRIAL_REPOSITORY" "$TRIAL_COMMIT" kafka-trial
-    artifact_paths: kafka-trial/bin/*
+    artifact_paths: kafka-trial/**/*
 
   - key: explore
     depends_on: install
     parallelism: 4
     timeout_in_minutes: 90
     commands:
-      - buildkite-agent artifact download 'kafka-trial/bin/*' . && chmod +x kafka-trial/bin/trial
+      - buildkite-agent artifact download 'kafka-trial/*' . && chmod +x kafka-trial/bin/trial
       - kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard auto --campaign "$BUILDKITE_BUILD_NUMBER" --ci-build-id "$BUILDKITE_BUILD_NUMBER" --out results
     # The merge gives the verdict, also on a shard that is missing.
     soft_fail: true
@@ -28,7 +28,7 @@ steps:
     depends_on: explore
     allow_dependency_failure: true
     commands:
-      - buildkite-agent artifact download 'kafka-trial/bin/*' . && chmod +x kafka-trial/bin/trial
+      - buildkite-agent artifact download 'kafka-trial/*' . && chmod +x kafka-trial/bin/trial
       - buildkite-agent artifact download 'results/*' . && mkdir report
       - kafka-trial/bin/trial merge results --ci-build-id "$BUILDKITE_BUILD_NUMBER" --out report --format junit > report/junit.xml
     artifact_paths: report/**/*
@@ -40,6 +40,6 @@ steps:
     # This is a cache volume of hosted agents. On your own agents, give --corpus a folder outside the checkout.
     cache: { paths: [corpus] }
     commands:
-      - buildkite-agent artifact download 'kafka-trial/bin/*' . && chmod +x kafka-trial/bin/trial
+      - buildkite-agent artifact download 'kafka-trial/*' . && chmod +x kafka-trial/bin/trial
       - kafka-trial/bin/trial explore --swarm --corpus corpus --runs "$SEEDS" --campaign "$BUILDKITE_BUILD_NUMBER" --out search
     artifact_paths: search/**/*

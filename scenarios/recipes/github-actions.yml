@@ -12,7 +12,7 @@ env:
   TRIAL_COMMIT: ${{ vars.TRIAL_COMMIT }}
   SEEDS: "2000"
 jobs:
-  # All shards must run the same program.
+  # All shards must run the same program. Its folder also contains the Java agent.
   install:
     runs-on: ubuntu-latest
     steps:
@@ -25,7 +25,7 @@ jobs:
           git -C trial-source checkout -q "$TRIAL_COMMIT"
           trial-source/install.sh "$TRIAL_REPOSITORY" "$TRIAL_COMMIT" kafka-trial
       - uses: actions/upload-artifact@v6
-        with: { name: trial, path: kafka-trial/bin }
+        with: { name: trial, path: kafka-trial }
 
   explore:
     needs: install
@@ -38,7 +38,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v7
-        with: { name: trial, path: kafka-trial/bin }
+        with: { name: trial, path: kafka-trial }
       - run: chmod +x kafka-trial/bin/trial
       - run: kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard ${{ matrix.shard }}/4 --campaign "$GITHUB_RUN_NUMBER" --ci-build-id "$GITHUB_RUN_NUMBER" --out results
         # The merge gives the verdict, also on a shard that is missing.
@@ -53,7 +53,7 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/download-artifact@v7
-        with: { name: trial, path: kafka-trial/bin }
+        with: { name: trial, path: kafka-trial }
       - uses: actions/download-artifact@v7
         with: { pattern: results-*, path: results }
       - run: chmod +x kafka-trial/bin/trial && mkdir report
@@ -73,7 +73,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v7
-        with: { name: trial, path: kafka-trial/bin }
+        with: { name: trial, path: kafka-trial }
       - uses: actions/cache/restore@v5
         with: { path: corpus, key: "corpus-${{ github.run_id }}", restore-keys: corpus- }
       - run: chmod +x kafka-trial/bin/trial

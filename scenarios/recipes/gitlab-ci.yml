@@ -3,7 +3,7 @@
 # Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your project to the git URL and a tag of Kafka
 # Trial. The first job downloads that release. It compiles a commit that has no release, which needs Rust.
 
-# All shards must run the same program.
+# All shards must run the same program. Its folder also contains the Java agent.
 install-trial:
   image: rust:1
   cache: { key: trial-$TRIAL_COMMIT, paths: [kafka-trial] }
@@ -12,7 +12,7 @@ install-trial:
     - git -C trial-source checkout -q "$TRIAL_COMMIT"
     - trial-source/install.sh "$TRIAL_REPOSITORY" "$TRIAL_COMMIT" kafka-trial
   artifacts:
-    paths: [kafka-trial/bin]
+    paths: [kafka-trial]
 
 explore:
   image: rust:1

@@ -76,11 +76,8 @@ fn find() -> Result<PathBuf, Box<dyn Error>> {
 /// The installed agent, or that in the cache.
 ///
 /// # Errors
-/// Why it cannot be built. The first call also prints that.
+/// Why it cannot be built.
 pub fn jar() -> Result<&'static Path, &'static String> {
     static FOUND: OnceLock<Result<PathBuf, String>> = OnceLock::new();
-    let note = |why: &String| {
-        eprintln!("note: runs go on without the Java agent, so without probes and delays of threads: {why}");
-    };
-    FOUND.get_or_init(|| find().map_err(|why| why.to_string()).inspect_err(note)).as_deref()
+    FOUND.get_or_init(|| find().map_err(|why| why.to_string())).as_deref()
 }

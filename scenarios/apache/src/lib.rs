@@ -66,6 +66,12 @@ fn check_age(version: &str) -> Result<(), String> {
     }
 }
 
+/// Without the agent, a correct run can fail and fewer checks apply, so only the user may choose that.
+fn agent_jar() -> Result<&'static std::path::Path, String> {
+    let refusal = |why| format!("the Java agent is missing: {why}, or add --no-agent, with which fewer checks apply");
+    scenarios_agent::jar().map_err(refusal)
+}
+
 impl Apache {
     /// `None` for our broker.
     pub fn of(software: &Software) -> Option<Self> {
@@ -83,8 +89,6 @@ impl Apache {
             java.check_options(&jvm::options(tuning))?;
         }
 
-        // "Run again" must give the same run on a machine that can build the agent.
-        let tuning = &Tuning { no_agent: tuning.no_agent || scenarios_agent::jar().is_err(), ..tuning.clone() };
         let Some(newer) = &tuning.upgrade_to else { return Self::inspect(given, tuning, true, &java) };
 
         let newer = Self::inspect(newer, tuning, true, &java)?;
@@ -103,15 +107,15 @@ impl Apache {
             eprintln!("warning: --patch changes no class of Apache Kafka {}", jars.version);
         }
 
+        let agent_jar = (!tuning.no_agent).then(agent_jar).transpose()?;
+
         let defaults = inspect::defaults(java, &jars)?;
         let older = tuning.changes_since.as_deref().filter(|_| is_tested).or(patches.first().map(|_| given));
         let other = match (&tuning.tested, is_tested) {
             (Some((tested, patches)), true) => Some(jars::Jars::find(tested, &classes::Classes::of_patches(patches)?)?),
             _ => older.map(|older| jars::Jars::find(older, &classes::Classes::default())).transpose()?,
         };
-        let mut agent = (!tuning.no_agent)
-            .then(|| agent::prepare(scenarios_agent::jar()?, java, &jars, other.as_ref()))
-            .transpose()?;
+        let mut agent = agent_jar.map(|jar| agent::prepare(jar, java, &jars, other.as_ref())).transpose()?;
         if let Some(agent) = agent.as_mut().filter(|_agent| is_tested && tuning.mutant.is_some()) {
             agent.has_switches = true;
             agent.is_unchanged = false;

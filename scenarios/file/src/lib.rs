@@ -44,7 +44,8 @@ pub use grammar::action::{
     ACTIONS, Action, ActionInfo, Cost, NemesisRule, Pool, STORE_ACTIONS, Step, Trigger, UPGRADE_ACTIONS,
 };
 pub use grammar::client_kind::ClientKind;
-pub use grammar::cluster::given_settings::Given;
+pub use grammar::cluster::given_settings::{Given, UnknownSetting};
+pub use grammar::cluster::kafka_version::KafkaVersion;
 pub use grammar::cluster::software::{
     Agent, Defaults, Formatted, Installation, METADATA_VERSION, NO_MUTANT, Software, Tuning,
 };
@@ -68,7 +69,7 @@ pub use grammar::values::quantity::{
 pub use grammar::values::target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
 pub use grammar::workload::*;
 pub use import::broker_configs::compose;
-pub use import::described_cluster::is_simulated;
+pub use import::key_effects::is_simulated;
 pub use import::overrides::Overrides;
 pub use import::properties::{check_client_security, read_properties};
 pub use read::{MAX_FILE_BYTES, parse, parse_bytes, parse_for, parse_seed};

@@ -18,6 +18,9 @@ pub fn node_software(choice: &Software, log: Option<File>, machine: Machine) -> 
 /// A sentence for each step and setting of a scenario that cannot work with this broker.
 pub fn refusals(choice: &Software, scenario: &Scenario) -> Vec<String> {
     let mut all = node_software(choice, None, Machine::default()).refusals(scenario);
+    if choice.apache.is_none() {
+        all.extend(scenario.missing_features());
+    }
     if !choice.has_agent() && scenario.steps.iter().any(|step| matches!(step.action, Action::DelayThreads(_))) {
         all.push("the step `delay-threads` needs --kafka, with the Java agent".to_owned());
     }

@@ -110,13 +110,9 @@ fn a_file_of_settings_applies_to_topics_or_is_refused() {
     user.sees(
         "run unplugged.toml --seed 1 -v --config one-replica.properties",
         0,
-        &["no leader is left", "orders-5", "keys of security: super.users"],
+        &["no leader is left", "orders-5", "harmless: super.users"],
     );
-    user.sees(
-        "scenario check unplugged.toml --config cluster-and-topic.yaml",
-        0,
-        &["applied: default.replication.factor", "KafkaTopic"],
-    );
+    user.sees("scenario check unplugged.toml --config cluster-and-topic.yaml", 14, &["KafkaTopic", "--set"]);
 }
 
 #[test]

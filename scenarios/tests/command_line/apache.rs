@@ -24,6 +24,11 @@ pub fn java(user: &User, version: &str) {
 
 #[track_caller]
 fn refuses(user: &User, kafka: &str, phrase: &str) {
+    refuses_with_agent(user, &format!("{kafka} --no-agent"), phrase);
+}
+
+#[track_caller]
+fn refuses_with_agent(user: &User, kafka: &str, phrase: &str) {
     let mut command = user.command(&format!("run leader-crash --kafka {kafka}"));
     command.env("PATH", user.0.path().join("bin")).env("XDG_CACHE_HOME", user.0.path()).env_remove("JAVA_HOME");
     let output = command.output().unwrap();
@@ -45,6 +50,7 @@ fn a_missing_or_old_java_and_a_wrong_folder_get_their_remedies() {
     file(&user, "kafka/libs/kafka_2.13-4.3.1.jar", JAR);
     refuses(&user, "kafka", "4.3.1 needs Java 17 or later");
     java(&user, "21.0.1");
+    refuses_with_agent(&user, "kafka", "install `mvn`, or add --no-agent");
     refuses(&user, "kafka", "kafka.tools.StorageTool fails: Error: no class");
     for name in ["4.4.0-SNAPSHOT", "4.4.0-SNAPSHOT-test", "4.2.0"] {
         file(&user, &format!("checkout/core/build/libs/kafka_2.13-{name}.jar"), JAR);

@@ -27,6 +27,7 @@ mod operator;
 mod overtime;
 mod own_checks;
 mod pipes;
+mod real_cluster;
 mod replays;
 mod schemas;
 mod secrets;

@@ -15,10 +15,11 @@ use std::sync::Arc;
 
 /// Returns whether guests find the Java agent.
 fn provide_agent(machine: &Machine) -> bool {
-    if !machine.is_bundle()
-        && let Ok(jar) = scenarios_agent::jar()
-    {
-        machine.mount(AGENT, jar);
+    if !machine.is_bundle() {
+        match scenarios_agent::jar() {
+            Ok(jar) => machine.mount(AGENT, jar),
+            Err(why) => eprintln!("note: the scenario's delays have no effect without the Java agent: {why}"),
+        }
     }
     machine.status(AGENT.as_ref()).is_ok()
 }

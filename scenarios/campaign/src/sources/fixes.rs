@@ -82,7 +82,7 @@ fn with_settings(base: &Scenario, settings: &[String]) -> Result<Scenario, Strin
     let mut scenario = base.clone();
     let mut overrides = Overrides::default();
     settings.iter().try_for_each(|setting| overrides.set(setting))?;
-    overrides.apply(&mut scenario);
+    overrides.apply(&mut scenario, false)?;
     overrides.apply_to_clients(&mut scenario)?;
 
     if overrides.has_client_keys() && scenario.workloads == base.workloads {

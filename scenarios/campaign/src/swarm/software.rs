@@ -5,7 +5,7 @@ use super::cluster::user_settings;
 use super::faults::upgrades;
 use super::{Dice, Safety, stress};
 use scenarios_apache::Apache;
-use scenarios_file::{Config, ConfigValue, Scenario, Software};
+use scenarios_file::{Action, Cluster, Config, ConfigValue, KafkaVersion, Scenario, Software};
 use scenarios_runner::phases::{has_short_end, requests_of};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -51,6 +51,9 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
     if software.apache.is_some() && stress::is_storm(&draw) {
         stress::add_apache_settings(&mut draw);
     }
+    if kept.contains_key(KafkaVersion::KEY) {
+        leave_features_to_version(&mut draw);
+    }
     let mut draw = user_settings::apply(draw, kept, &mut Dice::new(seed, "user settings"))?;
     if software.apache.is_some() {
         draw.run.max_work = Some(APACHE_WORK);
@@ -77,6 +80,15 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
         super::faults::thread_delays::add(&mut draw, &mut Dice::new(seed, "threads"));
     }
     Some(draw)
+}
+
+/// Removes the feature levels that a draw has chosen, so that the version of the user's cluster decides them.
+fn leave_features_to_version(draw: &mut Scenario) {
+    let newest = Cluster::default();
+    draw.cluster.transaction_version = newest.transaction_version;
+    draw.cluster.eligible_leaders = newest.eligible_leaders;
+    draw.cluster.required = newest.required;
+    draw.steps.retain(|step| !matches!(step.action, Action::SetTransactionVersion(_)));
 }
 
 /// Whether the swarm finds scenarios for these settings.

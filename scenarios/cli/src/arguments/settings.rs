@@ -8,12 +8,12 @@ use std::path::PathBuf;
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct SettingArgs {
     /// Sets a Kafka configuration key, such as `min.insync.replicas=1`. The value applies to all nodes, topics or
-    /// clients, and overrides --config. Can be repeated.
+    /// clients, and overrides --config. `kafka.version=3.9` states the version of your cluster. Can be repeated.
     #[arg(long, value_name = "KEY=VALUE")]
     pub(crate) set: Vec<String>,
-    /// Applies your broker configuration to all nodes. Accepts a server.properties, a Strimzi resource, a Compose file,
-    /// kafka-configs output or a broker log, and reports the keys that the simulation overrides or ignores. Can be
-    /// repeated, for example to add the controllers' file.
+    /// Simulates your cluster: its settings, and the features of its Kafka version. Accepts a server.properties, a
+    /// Strimzi or Confluent resource, a Compose file, kafka-configs output or a broker log. Refuses a setting that it
+    /// cannot simulate, unless the setting is harmless. Can be repeated, for example to add the controllers' file.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Vec<PathBuf>,
     /// Rejects a scenario whose estimated memory per run exceeds this size. Default: 4GiB.

@@ -4,7 +4,7 @@ use crate::arguments::{BrokerArgs, SettingArgs};
 use scenarios_apache::{Apache, Unavailable};
 use scenarios_application::simulated::Application;
 use scenarios_campaign::sources::objections;
-use scenarios_file::{Bytes, Config, MAX_FILE_BYTES, Overrides, Scenario, Software, Tuning};
+use scenarios_file::{Bytes, Config, KafkaVersion, MAX_FILE_BYTES, Overrides, Scenario, Software, Tuning};
 use scenarios_host::machine::Machine;
 use scenarios_program::{Error, Result};
 use scenarios_runner::phases::MAX_MEMORY;
@@ -53,6 +53,17 @@ impl Settings {
         flags.extend(args.run_to_end.then(|| "--run-to-end".to_owned()));
         flags.extend(args.crash_at_change.iter().flat_map(|nth| ["--crash-at-change".to_owned(), nth.to_string()]));
         let software = software(&args.broker)?;
+        let release = software.apache.as_ref().map(|kafka| kafka.version.as_str());
+        let source = if args.config.is_empty() && application.is_none() { "--set" } else { "--config" };
+        overrides.choose_broker(release).map_err(|reasons| refuse(source, &reasons, Error::InvalidFile))?;
+        match overrides.version() {
+            Some(KafkaVersion::Unknown) => eprintln!(
+                "note: your Kafka version is unknown, so the safety features that 3.9 lacks are off; state it with \
+                 --set kafka.version=VERSION"
+            ),
+            Some(version) if release.is_none() => eprintln!("note: simulating the features of Kafka {version}"),
+            _ => {}
+        }
         if let Some((kafka, newer)) = Apache::of(&software).and_then(|kafka| Some((kafka.clone(), kafka.newer()?))) {
             let dropped: Vec<&str> =
                 overrides.file_keys().iter().map(String::as_str).filter(|key| kafka.drops(key)).collect();
@@ -84,6 +95,13 @@ impl Settings {
         self.overrides.describe(&mut scenario.cluster.given);
     }
 
+    /// Whether the user's cluster has the replicas and the features that a scenario needs.
+    pub(crate) fn suit(&self, named: &str, scenario: &Scenario) -> bool {
+        let mut changed = scenario.clone();
+        self.overrides.apply(&mut changed, is_built_in(named)).is_ok()
+            && (self.software.apache.is_some() || changed.missing_features().is_empty())
+    }
+
     /// Changes the scenario, and checks that it can run to its end, or up to `until`.
     pub(crate) fn apply(&self, named: &str, scenario: &mut Scenario, until: Option<Duration>) -> Result<()> {
         scenario.cluster.software = self.software.clone();
@@ -109,7 +127,8 @@ impl Settings {
         if !super::selection::is_file(named) && !self.overrides.is_empty() {
             scenario.expect.forbid_losses();
         }
-        let mut warnings = self.overrides.apply(scenario);
+        let applied = self.overrides.apply(scenario, is_built_in(named));
+        let mut warnings = applied.map_err(|why| refuse(named, &[why], Error::InvalidFile))?;
         warnings.extend(self.overrides.apply_to_clients(scenario).map_err(|why| refuse(named, &[why], Error::Usage))?);
         let assumed =
             warnings.iter().map(|line| reports::AssumptionKind::Setting.decisive(format!("With --set, {line}.")));
@@ -175,6 +194,10 @@ pub(crate) fn software_of(
 ) -> Result<Software, Unavailable> {
     let kafka = Apache::find(given, tuning)?;
     Ok(Software { is_derived: true, apache: Some(if is_cold { kafka } else { kafka.warmed(machine) }.0) })
+}
+
+fn is_built_in(named: &str) -> bool {
+    !super::selection::is_file(named) && scenarios_file::find(named).is_some()
 }
 
 /// A file with the name of the swarm wins.

@@ -91,7 +91,8 @@ impl Scenario {
 
     /// The model that the file states, or the one that real servers have if the nodes stand for such servers.
     pub(crate) fn chosen_disk_model(&self) -> Option<DiskModel> {
-        self.disk.model.or(self.cluster.software.apache.is_some().then_some(DiskModel::Ordered))
+        let is_real = self.cluster.software.apache.is_some() || self.cluster.kafka_version.is_some();
+        self.disk.model.or(is_real.then_some(DiskModel::Ordered))
     }
 
     /// The action of each step, then one draw of each nemesis.

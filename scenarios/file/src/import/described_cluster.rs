@@ -1,15 +1,14 @@
 //! Puts the cluster that `--config` describes in the place of a scenario's own.
 
 use crate::grammar::cluster::Config;
-use crate::grammar::kafka_configs::SET_AUTOMATICALLY;
 use crate::grammar::scenario::Scenario;
 use crate::grammar::timers::SESSION;
 use crate::grammar::values::config_value::ConfigValue;
 use crate::grammar::values::quantity::SimDuration;
-use broker_node::{KafkaKey, KeyState};
+use crate::grammar::workload::Workload;
 
-/// Without them, a scenario about tiered storage could not run at all.
-const NEEDED: [&str; 1] = ["remote.log.storage.system.enable"];
+/// The key for the shortest lock of a share group, and its default.
+const SHORTEST_LOCK: (&str, u64) = ("group.share.min.record.lock.duration.ms", 15_000);
 /// The runner would derive these from `offsets.topic.replication.factor`.
 const OF_INTERNAL_TOPICS: [(&str, u32); 4] = [
     ("transaction.state.log.replication.factor", 3),
@@ -18,24 +17,24 @@ const OF_INTERNAL_TOPICS: [(&str, u32); 4] = [
     ("share.coordinator.state.topic.min.isr", 2),
 ];
 
-/// Whether the nodes of a simulated cluster take this key from a file.
-pub fn is_simulated(key: &KafkaKey) -> bool {
-    key.state == KeyState::Works
-        && !key.is_for_security()
-        && !SET_AUTOMATICALLY.contains(&key.name)
-        && key.name != "config.providers"
-}
-
 impl Scenario {
     /// Gives its nodes these settings, and Kafka's defaults for all others.
     pub fn adopt_cluster(&mut self, described: &Config) {
         self.use_production_defaults();
+        self.cluster.config.clear();
+        self.cluster.configure(described);
         let config = &mut self.cluster.config;
-        config.retain(|name, _| NEEDED.contains(&name.as_str()));
-        config.extend(described.clone());
         if described.contains_key("offsets.topic.replication.factor") {
             for (key, default) in OF_INTERNAL_TOPICS {
                 config.entry(key.to_owned()).or_insert(ConfigValue::Integer(default.min(self.cluster.brokers).into()));
+            }
+        }
+
+        // The brokers would refuse a shorter lock.
+        let shortest_lock = described.get(SHORTEST_LOCK.0).and_then(|ms| ms.to_string().parse().ok());
+        for workload in &mut self.workloads {
+            if let Workload::ShareConsume(group) = workload {
+                group.lock = group.lock.max(SimDuration::from_millis(shortest_lock.unwrap_or(SHORTEST_LOCK.1)));
             }
         }
 

@@ -3,7 +3,9 @@
 pub(crate) mod broker_configs;
 mod client_settings;
 mod crash_flags;
-pub(crate) mod described_cluster;
+mod described_cluster;
+mod described_topics;
+pub(crate) mod key_effects;
 pub(crate) mod overrides;
 pub(crate) mod properties;
 mod replication;

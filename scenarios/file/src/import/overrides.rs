@@ -3,24 +3,27 @@
 //! They change the [`Scenario`] itself, so the nodes, the judge and the stored run all have the same values.
 
 use super::client_settings;
-use super::described_cluster::is_simulated;
-use super::replication;
+use super::described_topics::stated_replicas;
+use super::key_effects::{Effect, can_matter, effect, is_simulated, known, set_default};
+use super::replication::{self, FACTOR};
 use super::size_keys::Size;
 use crate::grammar::cluster::Config;
-use crate::grammar::cluster::given_settings::Given;
+use crate::grammar::cluster::given_settings::{Given, UnknownSetting};
+use crate::grammar::cluster::kafka_version::KafkaVersion;
 use crate::grammar::kafka_configs::check_value;
 use crate::grammar::kafka_configs::client_keys;
-use crate::grammar::kafka_configs::{self, Complaint, ConfigScope, SET_AUTOMATICALLY, config_keys};
+use crate::grammar::kafka_configs::{self, Complaint, ConfigScope, config_keys};
 use crate::grammar::scenario::Scenario;
 use crate::grammar::values::config_value::ConfigValue;
 use crate::suggestions;
-use broker_node::{KafkaKey, KeyState};
+use broker_node::KafkaKey;
 use reports::Assumption;
-use reports::AssumptionKind::{Ignored, Setting};
+use reports::AssumptionKind::Ignored;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub struct Overrides {
+    /// The settings of the nodes, and the version of Kafka under [`KafkaVersion::KEY`].
     nodes: Config,
     topics: Config,
     clients: BTreeMap<String, String>,
@@ -31,6 +34,7 @@ pub struct Overrides {
     /// In a hunt, the number of leading files that describe a laptop.
     laptops: Option<usize>,
     assumptions: Vec<Assumption>,
+    unknown: Vec<UnknownSetting>,
 }
 
 impl Overrides {
@@ -53,13 +57,17 @@ impl Overrides {
     fn replicas(&self, factor: Option<String>) -> u32 {
         let of_topics =
             self.sizes.iter().rev().find_map(|size| if let Size::Replicas(count) = size { Some(*count) } else { None });
-        let stated = self.nodes.get(replication::FACTOR).map(ToString::to_string).or(factor);
+        let stated = self.nodes.get(FACTOR).map(ToString::to_string).or(factor);
         stated.and_then(|text| text.trim().parse().ok()).or(of_topics).unwrap_or(replication::REPLICAS)
     }
 
     /// Adds one `KEY=VALUE`. A key of brokers applies to all nodes, one of topics to all topics, and one of clients to the workloads.
     pub fn set(&mut self, assignment: &str) -> Result<(), String> {
         let (name, value) = assignment.split_once('=').ok_or("expected KEY=VALUE: min.insync.replicas=2")?;
+        if name.trim() == KafkaVersion::KEY {
+            self.set_version(value.trim().parse().map_err(|why| format!("{}: {why}", KafkaVersion::KEY))?);
+            return Ok(());
+        }
         let (name, value) = (name.trim(), typed(value));
         if let Some(size) = Size::parse(name, &value.to_string()) {
             self.sizes.push(size?);
@@ -94,24 +102,55 @@ impl Overrides {
         Ok(())
     }
 
+    fn set_version(&mut self, version: KafkaVersion) {
+        self.nodes.insert(KafkaVersion::KEY.to_owned(), version.to_string().as_str().into());
+    }
+
+    /// The version of the user's cluster. `None` if neither a file nor `--set` describes such a cluster.
+    pub fn version(&self) -> Option<KafkaVersion> {
+        self.nodes.get(KafkaVersion::KEY)?.to_string().parse().ok()
+    }
+
+    /// Adapts the settings to the broker that runs them: this release of Apache Kafka, or else our broker.
+    ///
+    /// # Errors
+    /// A sentence for each setting on which only Apache Kafka acts.
+    pub fn choose_broker(&mut self, apache_release: Option<&str>) -> Result<(), Vec<String>> {
+        if let Some(release) = apache_release {
+            if self.version() == Some(KafkaVersion::Unknown) {
+                self.set_version(KafkaVersion::at_start_of(release).unwrap_or(KafkaVersion::Unknown));
+            }
+            return Ok(());
+        }
+
+        let refused = self.nodes.iter().filter(|(name, value)| effect(name, &value.to_string()) == Effect::NeedsApache);
+        let sentence = |key: &KafkaKey| {
+            format!("our broker does not simulate {}; add --kafka VERSION, or {}", key.name, set_default(key))
+        };
+        let sentences: Vec<String> = refused.filter_map(|(name, _)| known(name)).map(sentence).collect();
+        if sentences.is_empty() { Ok(()) } else { Err(sentences) }
+    }
+
     /// Adds the keys of a cluster's files that have an effect and no value yet. Each file comes with its name. Returns lines that
-    /// name all keys by what happened to them. Values that are left out may be passwords, so they are neither printed nor stored.
+    /// name the keys by their effect. The values of other keys may be passwords, so they are neither printed nor stored.
+    ///
+    /// # Errors
+    /// A file cannot be read, or has a setting that could change a verdict and cannot be simulated.
     pub fn add_files(&mut self, files: &[(&str, &[u8])]) -> Result<Vec<String>, String> {
         let mut found = super::broker_configs::read_all(files, check_is_for_nodes)?;
         if let Some(laptops) = self.laptops {
             found.ignore_replication(laptops);
             let stated = found.listed();
-            let mut defaults = replication::defaults(self.replicas(stated.get(replication::FACTOR).cloned()));
+            let mut defaults = replication::defaults(self.replicas(stated.get(FACTOR).cloned()));
             defaults.retain(|key, _| !stated.contains_key(key) && !self.nodes.contains_key(key));
             self.nodes.extend(defaults);
         }
-        let merged = found.merged(&|key| is_simulated(key) && !self.nodes.contains_key(key.name))?;
+        let is_open = |key: &KafkaKey| can_matter(key) && !self.nodes.contains_key(key.name);
+        let merged = found.merged(&is_open)?;
         let properties = merged.shown;
-        let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
-        let is_open = |name: &&String| known(name).is_some_and(is_simulated) && !self.nodes.contains_key(*name);
         let unresolved: Vec<_> = properties
             .keys()
-            .filter(is_open)
+            .filter(|name| known(name).is_some_and(is_open))
             .filter(|name| ["${", "{{"].iter().any(|start| properties[*name].contains(start)))
             .collect();
         if let Some(first) = unresolved.first() {
@@ -122,46 +161,43 @@ impl Overrides {
         }
 
         self.has_file = true;
-        let mut by_outcome: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for (name, text) in &properties {
-            self.file_keys.push(name.clone());
-            let is_supported = check_value(ConfigScope::Broker, name, text).is_ok();
-            let is_structural = SET_AUTOMATICALLY.contains(&name.as_str()) || name == "cluster.id";
-            let outcome = match known(name).map(|key| key.state) {
-                _ if self.nodes.contains_key(name) => REPLACED,
-                _ if is_structural || name.starts_with("listener.name.") => "replaced by the simulated cluster",
-                _ if name.starts_with("config.providers") => UNSUPPORTED,
-                None if ["super.users", "allow.everyone.if.no.acl.found"].contains(&name.as_str()) => {
-                    "left out, keys of security"
-                }
-                None if is_for_set(name) => OF_OTHERS,
-                None => UNKNOWN,
-                _ if known(name).is_some_and(KafkaKey::is_for_security) => {
-                    if is_supported {
-                        "left out, no effect here"
-                    } else {
-                        UNSUPPORTED
-                    }
-                }
-
-                Some(KeyState::Works) => {
-                    let (key, value) = (kafka_configs::find(ConfigScope::Broker, name), typed(text));
-                    key.and_then(|key| key.accepts(&value)).map_err(sentence)?;
-                    if is_supported {
-                        self.nodes.insert(name.clone(), value);
-                        APPLIED
-                    } else {
-                        UNSUPPORTED
-                    }
-                }
-                Some(KeyState::Refused) if !is_supported => UNSUPPORTED,
-                Some(_) => "left out, no effect here",
-            };
-            let name = if known(name).is_some() { name } else { broker_node::shown_key(name, text) };
-            self.assumptions.extend(assumption(outcome, &suggestions::shortened(name)));
-            by_outcome.entry(outcome).or_default().push(suggestions::shortened(name));
+        if !self.nodes.contains_key(KafkaVersion::KEY) {
+            self.set_version(found.version());
         }
 
+        let mut by_outcome: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        let mut refusals = Vec::new();
+        for (name, text) in &properties {
+            self.file_keys.push(name.clone());
+            let shown =
+                suggestions::shortened(if known(name).is_some() { name } else { broker_node::shown_key(name, text) });
+            let outcome = match effect(name, text) {
+                _ if name != KafkaVersion::KEY && self.nodes.contains_key(name) => "replaced by --set or --compare",
+                Effect::Simulated | Effect::NeedsApache => {
+                    let value = typed(text);
+                    kafka_configs::find(ConfigScope::Broker, name)
+                        .and_then(|key| key.accepts(&value))
+                        .map_err(sentence)?;
+                    self.nodes.insert(name.clone(), value);
+                    "applied"
+                }
+                Effect::Harmless => "harmless",
+                Effect::Ignored => {
+                    self.assumptions.extend(likely_mistake(&shown));
+                    "ignored, as by Kafka 4"
+                }
+                Effect::Refused(why) => {
+                    refusals.push(why);
+                    continue;
+                }
+            };
+            by_outcome.entry(outcome).or_default().push(shown);
+        }
+        if !refusals.is_empty() {
+            return Err(refusals.join(". "));
+        }
+
+        self.unknown = merged.unknown;
         self.nodes.extend(merged.assumed.into_iter().map(|(name, text)| (name, typed(&text))));
         // The stored scenario shows the value that matters most, and the swarm's settings are never empty.
         self.nodes.entry("min.insync.replicas".to_owned()).or_insert(ConfigValue::Integer(1));
@@ -181,6 +217,7 @@ impl Overrides {
         given.described =
             self.has_file.then(|| self.nodes.iter().map(|(key, value)| (key.clone(), value.to_string())).collect());
         given.assumptions.clone_from(&self.assumptions);
+        given.unknown.clone_from(&self.unknown);
     }
 
     pub fn file_keys(&self) -> &[String] {
@@ -211,29 +248,77 @@ impl Overrides {
         })
     }
 
-    /// Gives Kafka's single replica and partition to the topics that leave their size to the cluster, unless a step needs more.
+    /// Gives Kafka's single replica and partition to the topics that leave their size to the cluster. A topic keeps
+    /// the partitions that a step names.
     fn use_default_sizes(&self, scenario: &mut Scenario) {
-        for key in
-            ["default.replication.factor", "num.partitions"].into_iter().filter(|key| !self.nodes.contains_key(*key))
-        {
+        if !self.nodes.contains_key(FACTOR) {
+            let topics = scenario.all_topics_mut().filter(|topic| topic.omitted.replication_factor);
+            topics.for_each(|topic| topic.limit_replicas(1));
+        }
+        if !self.nodes.contains_key("num.partitions") {
             let mut smaller = scenario.clone();
-            smaller.cluster.config.insert(key.to_owned(), ConfigValue::Integer(1));
-            for topic in &mut smaller.topics {
-                topic.take_defaults(&smaller.cluster);
-            }
+            smaller.topics.iter_mut().filter(|topic| topic.omitted.partitions).for_each(|topic| topic.partitions = 1);
             if client_settings::read_again(&smaller.to_toml()).is_ok() {
                 scenario.topics = smaller.topics;
             }
         }
     }
 
-    /// Changes the scenario. Returns lines about its own values that still count, because they can change the answer.
-    pub fn apply(&self, scenario: &mut Scenario) -> Vec<String> {
+    /// The user did not choose the topics of a built-in scenario, so they must not be safer than the user's settings.
+    fn replace_topic_settings(&self, scenario: &mut Scenario) {
+        let replicas = stated_replicas(&self.nodes).or(self.has_file.then_some(1));
+        for topic in scenario.all_topics_mut() {
+            topic.limit_replicas(replicas.unwrap_or(u32::MAX));
+            if self.has_file {
+                topic.inherit_durability();
+            }
+        }
+    }
+
+    /// Changes the scenario. Returns lines about the values that its file keeps.
+    ///
+    /// # Errors
+    /// Why the scenario cannot run with these settings, and the remedy.
+    pub fn apply(&self, scenario: &mut Scenario, is_built_in: bool) -> Result<Vec<String>, String> {
+        let original = scenario.clone();
+        if is_built_in {
+            self.replace_topic_settings(scenario);
+        }
+        let lines = self.change(scenario);
+
+        if self.has_file && original.cluster.has_store() && !scenario.cluster.has_store() {
+            let remedy = "try --set remote.log.storage.system.enable=true";
+            return Err(format!("the scenario needs tiered storage, which your cluster does not enable; {remedy}"));
+        }
+        if scenario.all_topics().next().is_none()
+            && let Some(name) = self.topics.keys().find(|name| !self.nodes.contains_key(*name))
+        {
+            return Err(format!("--set {name} would have no effect, because the scenario has no `[[topic]]`; add one"));
+        }
+
+        let topics = original.all_topics().zip(scenario.all_topics());
+        let mut reduced = topics.filter(|(before, after)| after.replication_factor < before.replication_factor);
+        let is_valid = |scenario: &Scenario| client_settings::read_again(&scenario.to_toml()).is_ok();
+        if self.sizes.is_empty()
+            && let Some((before, after)) = reduced.next()
+            && !is_valid(scenario)
+            && is_valid(&original)
+        {
+            return Err(format!(
+                "the scenario needs more replicas of {}, but your {FACTOR} is {}; if your topics have more, add \
+                 --set {FACTOR}={}",
+                after.name, after.replication_factor, before.replication_factor
+            ));
+        }
+        Ok(lines)
+    }
+
+    fn change(&self, scenario: &mut Scenario) -> Vec<String> {
         let mut lines: Vec<String> = self.sizes.iter().filter_map(|size| size.apply(scenario)).collect();
         self.describe(&mut scenario.cluster.given);
         if self.laptops.is_some() {
             let cluster = &mut scenario.cluster;
-            let replicas = self.replicas(cluster.config.get(replication::FACTOR).map(ToString::to_string));
+            let replicas = self.replicas(cluster.config.get(FACTOR).map(ToString::to_string));
             cluster.brokers = cluster.brokers.max(replicas.min(replication::REPLICAS));
             for (key, value) in replication::defaults(replicas) {
                 cluster.config.entry(key).or_insert(value);
@@ -243,18 +328,15 @@ impl Overrides {
             scenario.adopt_cluster(&self.nodes);
             self.use_default_sizes(scenario);
         } else {
-            scenario.cluster.config.extend(self.nodes.clone());
+            scenario.cluster.configure(&self.nodes);
         }
 
-        // With a file, the verdict names these differences.
+        // As in Kafka, a topic's own value overrides that of the cluster's files.
         let is_given = |name: &str| !self.has_file && self.nodes.contains_key(name);
-        let created = scenario.steps.iter_mut().filter_map(|step| match &mut step.action {
-            crate::Action::CreateTopic(topic) => Some(topic),
-            _ => None,
-        });
-        let unused = scenario.topics.iter_mut().chain(created).flat_map(|topic| topic.take_defaults(&scenario.cluster));
+        let cluster = scenario.cluster.clone();
+        let unused = scenario.all_topics_mut().flat_map(|topic| topic.take_defaults(&cluster));
         lines.extend(unused.filter(|(key, _)| is_given(key)).map(|(_, line)| line));
-        for topic in &mut scenario.topics {
+        for topic in scenario.all_topics_mut() {
             topic.config.extend(self.topics.clone());
             for key in config_keys(ConfigScope::Topic).filter(|key| !self.topics.contains_key(key.name)) {
                 if let Some(value) = topic.config.get(key.name)
@@ -265,28 +347,19 @@ impl Overrides {
                 }
             }
         }
-        if scenario.topics.is_empty() {
-            let unused = self.topics.keys().filter(|name| !self.nodes.contains_key(*name));
-            lines.extend(unused.map(|name| format!("{name} has no effect: the scenario has no `[[topic]]`")));
-        }
         lines
     }
 }
 
-/// What the verdict says about a key of the file that the nodes do not get.
-fn assumption(outcome: &str, name: &str) -> Option<Assumption> {
-    let simulated = KafkaKey::all().iter().filter(|key| is_simulated(key)).map(|key| key.name);
-    let unknown = format!("A broker of Kafka 4 ignores your {name}, and so does this run.");
-    Some(match outcome {
-        APPLIED | REPLACED => return None,
-        OF_OTHERS => Ignored.decisive(format!("{unknown} It is a key of clients or topics.")),
-        UNKNOWN => match simulated.into_iter().find(|key| strsim::damerau_levenshtein(key, name) <= 2) {
-            Some(meant) => Ignored.decisive(format!("{unknown} Did you mean {meant}?")),
-            None => Ignored.minor(unknown),
-        },
-        UNSUPPORTED => Setting.decisive(format!("Your {name} is {outcome}.")),
-        _ => Setting.minor(format!("Your {name} is {outcome}.")),
-    })
+/// Points out an ignored key that its author probably expects to work.
+fn likely_mistake(name: &str) -> Option<Assumption> {
+    let hint = if is_for_set(name) {
+        "It is a key of clients or topics.".to_owned()
+    } else {
+        let mut simulated = KafkaKey::all().iter().filter(|key| is_simulated(key));
+        format!("Did you mean {}?", simulated.find(|key| strsim::damerau_levenshtein(key.name, name) <= 2)?.name)
+    };
+    Some(Ignored.decisive(format!("A broker of Kafka 4 ignores your {name}, and so does this run. {hint}")))
 }
 
 /// Whether `--set` takes this key for clients or topics.
@@ -324,12 +397,6 @@ fn check_is_for_nodes(properties: &BTreeMap<String, String>) -> Result<(), Strin
     ))
 }
 
-const APPLIED: &str = "applied";
-const REPLACED: &str = "replaced by --set or --compare";
-const OF_OTHERS: &str = "left out, keys of clients or topics, which --set takes";
-const UNKNOWN: &str = "left out, unknown to Kafka 4";
-const UNSUPPORTED: &str = "left out, not supported in a simulated cluster";
-
 fn sentence((message, help): Complaint) -> String {
     format!("{message}; {help}")
 }
@@ -351,7 +418,7 @@ mod tests {
         let (mut scenario, mut overrides) = (text.parse::<Scenario>().unwrap(), Overrides::default());
         overrides.set("min.insync.replicas = 1").unwrap();
         overrides.add_files(&[("", b"min.insync.replicas=2\nlog.flush.interval.messages=9")]).unwrap();
-        overrides.apply(&mut scenario);
+        overrides.apply(&mut scenario, false).unwrap();
         assert!(!scenario.cluster.config.contains_key("num.partitions"));
         assert_eq!((scenario.topics[0].partitions, scenario.topics[0].replication_factor), (1, 1));
         for config in [&scenario.cluster.config, &scenario.topics[0].config] {
@@ -383,7 +450,7 @@ mod tests {
             let minimum = cluster.config["min.insync.replicas"].to_string();
             let found = (topics[0].replication_factor, minimum.as_str(), cluster.offsets_replicas());
             assert_eq!(found, expected, "{files:?} {set:?}");
-            assert_eq!(cluster.config[replication::FACTOR], ConfigValue::Integer(expected.0.into()));
+            assert_eq!(cluster.config[FACTOR], ConfigValue::Integer(expected.0.into()));
         }
     }
 

@@ -190,6 +190,7 @@ fn read_cluster(value: &Value<'_>) -> Option<Cluster> {
         let items = value.list("names of racks")?;
         items.iter().map(read_rack).collect()
     });
+    let kafka_version = fields.or("kafka-version", None, |value| value.parse().map(Some));
     let transaction_version =
         fields.or("transaction-version", defaults.transaction_version, |value| value.integer(0..=2));
     let eligible_leaders = fields.or("eligible-leaders", defaults.eligible_leaders, Value::boolean);
@@ -201,17 +202,20 @@ fn read_cluster(value: &Value<'_>) -> Option<Cluster> {
         eligible_leaders: fields.has("eligible-leaders") && eligible_leaders,
     };
     fields.finish();
-    Some(Cluster {
+    let mut cluster = Cluster {
         required,
         brokers,
         controllers,
         racks,
+        kafka_version,
         transaction_version,
         eligible_leaders,
         log_dirs,
         config,
         ..Cluster::default()
-    })
+    };
+    cluster.limit_features();
+    Some(cluster)
 }
 
 fn read_rack(value: &Value<'_>) -> Option<String> {

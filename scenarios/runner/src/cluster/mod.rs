@@ -591,7 +591,12 @@ pub fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, String>
         properties.entry(key.to_owned()).or_insert(value.to_string());
     }
     config::group_settings::add(scenario, &mut properties);
-    if scenario.workloads.iter().any(|workload| workload.rack().is_some()) {
+    if let Some(version) = cluster.kafka_version {
+        // Apache Kafka has the defaults of its own release.
+        for (key, value) in if cluster.software.apache.is_none() { version.former_defaults() } else { &[] } {
+            properties.entry((*key).to_owned()).or_insert((*value).to_owned());
+        }
+    } else if scenario.workloads.iter().any(|workload| workload.rack().is_some()) {
         let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
         properties.entry("replica.selector.class".to_owned()).or_insert(selector.to_owned());
     }

@@ -47,7 +47,12 @@ impl Search {
     /// The corpus cannot be read, or has nothing that this Apache Kafka can run.
     pub fn open(plan: &Plan, dir: Option<&Path>, out: &Path) -> io::Result<Self> {
         let cluster = &plan.scenarios[0].scenario.cluster;
-        let settings = cluster.config.iter().map(|(key, value)| format!(" {key}={value}"));
+        // Each entry is adapted to the version before it runs, so a corpus outlives an upgrade.
+        let settings = cluster
+            .config
+            .iter()
+            .filter(|(key, _)| *key != scenarios_file::KafkaVersion::KEY)
+            .map(|(key, value)| format!(" {key}={value}"));
         let purpose = String::from_iter([swarm::NAME.to_owned()].into_iter().chain(settings));
         let mut corpus = Corpus::open(dir, &purpose)?;
         if cluster.software.apache.is_some() {

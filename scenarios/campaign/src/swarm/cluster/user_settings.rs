@@ -118,8 +118,9 @@ fn has_tiered_topic(scenario: &Scenario) -> bool {
 /// Whether a draw still has the settings, and can run with them.
 pub(crate) fn fits(scenario: &Scenario, kept: &Config) -> bool {
     kept.is_empty()
-        || kept.iter().all(|(key, value)| scenario.cluster.config.get(key) == Some(value))
-            && (scenario.cluster.has_store() || !has_tiered_topic(scenario))
+        || kept.iter().all(|(key, value)| {
+            key == scenarios_file::KafkaVersion::KEY || scenario.cluster.config.get(key) == Some(value)
+        }) && (scenario.cluster.has_store() || !has_tiered_topic(scenario))
             && settings::can_run(scenario)
             && scenario.to_toml().parse::<Scenario>().is_ok()
 }

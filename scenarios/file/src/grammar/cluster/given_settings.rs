@@ -11,4 +11,15 @@ pub struct Given {
     pub described: Option<BTreeMap<String, String>>,
 
     pub assumptions: Vec<Assumption>,
+    #[serde(default)]
+    pub unknown: Vec<UnknownSetting>,
+}
+
+/// A setting of the real cluster that the user's files do not show. A run that can depend on it is inconclusive.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct UnknownSetting {
+    /// `None` if the files can hide any key.
+    pub key: Option<String>,
+    /// The cause and the remedy, as sentences.
+    pub reason: String,
 }

@@ -1,11 +1,13 @@
 //! Nodes and topics.
 
 pub(crate) mod given_settings;
+pub(crate) mod kafka_version;
 pub(crate) mod software;
 
 use super::values::config_value::ConfigValue;
 use super::values::target::FIRST_CONTROLLER_ID;
 use broker_types::NodeId;
+use kafka_version::KafkaVersion;
 use schemars::JsonSchema;
 use serde::Serialize;
 use software::Software;
@@ -28,6 +30,10 @@ pub struct Cluster {
     /// Rack names, assigned round-robin to brokers and to controllers. Without racks, `broker.rack` is not set.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub racks: Vec<String>,
+    /// The version of the real cluster that the scenario stands for. `--config` sets it. Our broker then has only the
+    /// features of that version, and a run in which our broker is safer than Kafka is inconclusive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kafka_version: Option<KafkaVersion>,
     /// The level of the feature `transaction.version` when the run begins. 2 is the newest.
     #[schemars(range(max = 2))]
     pub transaction_version: u8,
@@ -62,6 +68,7 @@ impl Default for Cluster {
             brokers: 3,
             controllers: 3,
             racks: Vec::new(),
+            kafka_version: None,
             transaction_version: 2,
             eligible_leaders: true,
             log_dirs: 1,

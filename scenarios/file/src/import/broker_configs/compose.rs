@@ -74,8 +74,7 @@ pub(super) fn read(documents: &[Value]) -> Result<Found, String> {
                 });
             }
         }
-        let version = (image.maker != Maker::Unknown).then_some(image.version);
-        found.nodes.push(Node { version, gap, ..Node::new(name, properties) });
+        found.nodes.push(Node { version: image.version, gap, ..Node::new(name, properties) });
     }
     if found.nodes.is_empty() {
         return Err("no service of this Compose file has the KAFKA_* variables of a broker".to_owned());

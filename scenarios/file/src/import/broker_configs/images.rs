@@ -1,6 +1,7 @@
 //! How each image of Kafka turns variables into settings. The rules are those of the images' start scripts.
 
-use super::Properties;
+use super::{Properties, versions};
+use crate::KafkaVersion;
 use broker_node::key_of_variable;
 
 /// Bitnami's image reads these also without `CFG_`.
@@ -30,8 +31,8 @@ pub(super) enum Maker {
 
 pub(super) struct Image {
     pub(super) maker: Maker,
-    /// Of Kafka. A tag without a version counts as the newest.
-    pub(super) version: (u32, u32),
+    /// `None` if the tag shows no version.
+    pub(super) version: Option<KafkaVersion>,
 }
 
 impl Image {
@@ -39,19 +40,22 @@ impl Image {
         let mut parts = reference.split('@').next().unwrap_or_default().rsplit('/');
         let last = parts.next().unwrap_or_default();
         let (name, tag) = last.split_once(':').unwrap_or((last, ""));
-        let maker = match (parts.next().unwrap_or_default(), name) {
+        let owner = parts.next().unwrap_or_default();
+        let maker = match (owner, name) {
             ("apache", "kafka" | "kafka-native") => Maker::Apache,
-            ("confluentinc", "cp-kafka" | "cp-server" | "cp-enterprise-kafka") => Maker::Confluent,
+            (_, "cp-kafka" | "cp-server" | "cp-enterprise-kafka") => Maker::Confluent,
             ("confluentinc", "confluent-local") => Maker::ConfluentLocal,
             ("bitnami" | "bitnamilegacy" | "bitnamisecure", "kafka") => Maker::Bitnami,
             _ => Maker::Unknown,
         };
 
-        // Confluent's 8.1 has Kafka 4.1.
-        let ahead = if matches!(maker, Maker::Confluent | Maker::ConfluentLocal) { 4 } else { 0 };
-        let mut numbers = tag.split(['.', '-']).map(|number| number.parse().unwrap_or(u32::MAX));
-        let major = numbers.next().unwrap_or(u32::MAX).saturating_sub(ahead);
-        Image { maker, version: (major, numbers.next().unwrap_or(u32::MAX)) }
+        let version = match maker {
+            Maker::Confluent | Maker::ConfluentLocal => versions::of_confluent(tag),
+            // Another image can have its own version numbers.
+            Maker::Unknown if owner != "strimzi" => None,
+            _ => versions::of_tag(tag),
+        };
+        Image { maker, version }
     }
 
     /// The key that a variable is meant for, and whether the image reads it.
@@ -87,14 +91,15 @@ impl Image {
     pub(super) fn defaults(&self, has_own_settings: bool) -> Properties {
         let is_sample = self.maker == Maker::Bitnami || self.maker == Maker::Apache && !has_own_settings;
         let is_local = self.maker == Maker::ConfluentLocal;
+        let is_kafka_3 = self.version.is_some_and(|version| version.is_before((4, 0)));
         let mut defaults = Vec::new();
         if is_sample || is_local {
             defaults.extend(SINGLE.map(|key| (key, "1")));
         }
-        if is_sample && self.version.0 >= 4 {
+        if is_sample && !is_kafka_3 {
             defaults.extend(SINGLE_SINCE_4.map(|key| (key, "1")));
         }
-        if is_local || self.maker == Maker::Bitnami && self.version.0 < 4 {
+        if is_local || self.maker == Maker::Bitnami && is_kafka_3 {
             defaults.push(("group.initial.rebalance.delay.ms", "0"));
         }
         defaults.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()

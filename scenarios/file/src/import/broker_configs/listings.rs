@@ -1,7 +1,8 @@
 //! The settings as Kafka prints them: in the log of a node, and with `kafka-configs --describe`.
 
 use super::node::{DESCRIPTION, Gap};
-use super::{Found, Node, Properties};
+use super::{Found, Node, Properties, TOPICS_ARE_NOT_READ, versions};
+use crate::import::key_effects::known;
 use std::collections::BTreeMap;
 
 const LOGGED: &str = "KafkaConfig values:";
@@ -27,28 +28,31 @@ pub(super) fn is_description(text: &str) -> bool {
 /// A node logs its settings again after each change and restart. The last ones count.
 pub(super) fn logged(text: &str) -> Found {
     // `docker compose logs` mixes the lines of all services, each after its name.
-    let (mut blocks, mut open) = (vec![Properties::new()], BTreeMap::new());
+    let mut blocks = vec![("", Properties::new())];
+    let mut open = BTreeMap::new();
+    let mut releases = BTreeMap::new();
     open.extend((!text.contains(LOGGED)).then_some(("", 0)));
     for line in without_comments(text) {
         let (service, line) = line.split_once('|').filter(|(name, _)| !name.trim().contains(' ')).unwrap_or(("", line));
         if let Some((index, (key, value))) = open.get(service).zip(logged_setting(line)) {
-            blocks[*index].insert(key.to_owned(), value);
+            blocks[*index].1.insert(key.to_owned(), value);
         }
+        releases.extend(versions::of_log_line(line).map(|version| (service, version)));
 
         if line.contains(LOGGED) {
             open.insert(service, blocks.len());
-            blocks.push(Properties::new());
+            blocks.push((service, Properties::new()));
         } else if line.contains("Config values:") || line.trim_end().ends_with("Config)") {
             open.remove(service);
         }
     }
 
-    let nodes = blocks.into_iter().filter(|block| !block.is_empty()).map(|block| {
+    let nodes = blocks.into_iter().filter(|(_, block)| !block.is_empty()).map(|(service, block)| {
         let id = ["node.id", "broker.id"].iter().find_map(|key| block.get(*key)?.parse::<u32>().ok());
-        (format!("node {}", id.unwrap_or(0)), block)
+        let name = format!("node {}", id.unwrap_or(0));
+        (name.clone(), Node { version: releases.get(service).copied(), ..Node::new(name, block) })
     });
-    let nodes = BTreeMap::from_iter(nodes).into_iter().map(|(name, block)| Node::new(name, block));
-    Found { nodes: nodes.collect(), has_defaults: true, ..Found::default() }
+    Found { nodes: BTreeMap::from_iter(nodes).into_values().collect(), has_defaults: true, ..Found::default() }
 }
 
 /// `None` also for a key without a value, and for a secret.
@@ -122,7 +126,9 @@ pub(super) fn described(text: &str) -> Result<Found, String> {
         }
         let (key, value) = (key.trim(), value.trim());
         let Some((_, synonyms)) = parts else { continue };
-        if value == "null" {
+        // Kafka 4's table lacks the defaults of the keys that it has dropped. Only one of them matters, as the version.
+        let is_dropped_default = synonyms.contains("synonyms={DEFAULT_CONFIG:") && known(key).is_none();
+        if value == "null" || is_dropped_default && key != "inter.broker.protocol.version" {
             continue;
         }
 
@@ -143,8 +149,7 @@ pub(super) fn described(text: &str) -> Result<Found, String> {
         return Err("this output of kafka-configs describes no broker; use --entity-type brokers, or --set for the keys of topics".to_owned());
     }
     if has_others {
-        let text = "What is not about brokers was not read; --set takes the keys of topics.";
-        found.assumptions.push(reports::AssumptionKind::Setting.decisive(text.to_owned()));
+        return Err(format!("it also describes topics or clients, {TOPICS_ARE_NOT_READ}"));
     }
     found.nodes = nodes.into_values().collect();
     Ok(found)

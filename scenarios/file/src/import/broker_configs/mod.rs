@@ -1,6 +1,7 @@
 //! The files in which operators keep the settings of brokers. Any value can be a secret, so no message here has one.
 
 pub mod compose;
+mod confluent;
 mod images;
 mod listings;
 mod mounts;
@@ -9,20 +10,26 @@ mod roles;
 mod strimzi;
 #[cfg(test)]
 mod tests;
+mod versions;
 mod yaml;
 
+use super::key_effects::known;
 use super::properties::other_format;
-use crate::suggestions;
-use broker_node::KafkaKey;
+use crate::grammar::cluster::kafka_version::ELIGIBLE_LEADERS;
+use crate::{KafkaVersion, suggestions};
 use node::Node;
 use reports::AssumptionKind::Setting;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 type Properties = BTreeMap<String, String>;
 
 /// The most nodes or clusters in one file.
 const MAX_NODES: usize = 1000;
+
+/// The end of the sentence that refuses the settings of topics or clients.
+const TOPICS_ARE_NOT_READ: &str = "which --config does not simulate; pass only the settings of the nodes, and give \
+    those of a topic with --set or in the scenario's `[[topic]]`";
 
 #[derive(Default)]
 pub(crate) struct Found {
@@ -72,15 +79,25 @@ pub(crate) fn read_all(files: &[(&str, &[u8])], check: fn(&Properties) -> Result
 impl Found {
     /// Checks the keys of one file, and removes those that it lists although nobody has set them.
     fn checked(mut self, check: fn(&Properties) -> Result<(), String>) -> Result<Self, String> {
-        let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
         let listed = self.listed();
         check(&listed)?;
         if !self.may_be_empty && !listed.keys().any(|name| known(name).is_some()) {
             return Err("the file has none of Kafka's broker keys".to_owned());
         }
 
-        for node in self.nodes.iter_mut().filter(|node| self.has_defaults && node.gap.is_none()) {
-            node.properties.retain(|name, value| !known(name).is_some_and(|key| key.is_default(value)));
+        for node in &mut self.nodes {
+            let lists_all = self.has_defaults && node.gap.is_none();
+            node.find_version(lists_all);
+            node.translate_removed_keys();
+            if lists_all {
+                let former = node.version.map_or(&[][..], KafkaVersion::former_defaults);
+                let is_default = |name: &str, value: &str| match former.iter().find(|(key, _)| *key == name) {
+                    Some((_, default)) => *default == value,
+                    None => known(name).is_some_and(|key| key.is_default(value)),
+                };
+                // A hunt would raise a minimum that no file states.
+                node.properties.retain(|name, value| name == "min.insync.replicas" || !is_default(name, value));
+            }
         }
         Ok(self)
     }
@@ -93,6 +110,16 @@ impl Found {
             node.properties.retain(|key, _| !super::replication::is_key(key));
             node.properties.extend(stated.clone());
         }
+    }
+
+    /// The version whose features the cluster has. A feature needs the support of all nodes.
+    pub(crate) fn version(&self) -> KafkaVersion {
+        let oldest = self.nodes.iter().filter_map(|node| node.version).reduce(versions::older);
+        // Eligible leader replicas need a minimum for the whole cluster. A cluster without one has kept the features
+        // of the version with which it began.
+        let lacks_eligible_leaders = self.shows_cluster_wide && !self.cluster_wide.contains_key("min.insync.replicas");
+        let is_upgraded = |version: &KafkaVersion| version.is_at_least(ELIGIBLE_LEADERS) && lacks_eligible_leaders;
+        oldest.filter(|version| !is_upgraded(version)).unwrap_or(KafkaVersion::Unknown)
     }
 
     /// Each key that any node has, with one of its values.
@@ -150,7 +177,30 @@ fn read_yaml(text: &str) -> Result<Found, String> {
     if documents.iter().any(|document| document["services"].is_object()) {
         return compose::read(&documents);
     }
-    strimzi::read(&documents)
+
+    // `kubectl get` wraps its resources in a list.
+    let resources: Vec<&Value> = documents
+        .iter()
+        .flat_map(|document| document["items"].as_array().map_or(std::slice::from_ref(document), Vec::as_slice))
+        .collect();
+    if resources.iter().any(|resource| resource["kind"] == "KafkaTopic") {
+        return Err(format!("it has resources of kind KafkaTopic, {TOPICS_ARE_NOT_READ}"));
+    }
+
+    let group_of = |resource: &Value| resource["apiVersion"].as_str()?.split('/').next().map(str::to_owned);
+    let clusters =
+        resources.iter().filter(|resource| resource["kind"] == "Kafka" || resource["kind"] == "KRaftController");
+    let groups: BTreeSet<Option<String>> = clusters.map(|resource| group_of(resource)).collect();
+    let of_operator = Vec::from_iter(resources.iter().copied().filter(|resource| groups.contains(&group_of(resource))));
+    match Vec::from_iter(groups.iter().map(Option::as_deref))[..] {
+        [Some(strimzi::API_GROUP)] => strimzi::read(&of_operator),
+        [Some(confluent::API_GROUP)] => confluent::read(&of_operator),
+        _ => Err(format!(
+            "this YAML or JSON is neither a Compose file nor a resource of kind Kafka whose apiVersion is Strimzi's or \
+             Confluent's; use {}",
+            node::DESCRIPTION
+        )),
+    }
 }
 
 /// A value as in server.properties. `None` if it is null or a table.

@@ -11,8 +11,8 @@ pub(super) struct Node {
     pub(super) properties: Properties,
     /// Values that `kafka-configs` has set for this node alone. They replace all others.
     pub(super) dynamic: Properties,
-    /// The version of Kafka in its image.
-    pub(super) version: Option<(u32, u32)>,
+    /// `None` if its file does not show the version.
+    pub(super) version: Option<crate::KafkaVersion>,
     pub(super) gap: Option<Gap>,
 }
 
@@ -76,6 +76,7 @@ impl Node {
         if self.gap.take().is_some_and(|gap| !gap.hides_all) {
             self.properties.extend(shown);
         }
+        self.version = self.version.or(whole.version);
         self.dynamic = whole.dynamic.clone().into_iter().chain(std::mem::take(&mut self.dynamic)).collect();
     }
 }

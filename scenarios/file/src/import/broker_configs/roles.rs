@@ -1,15 +1,17 @@
 //! Chooses one value for each key, because all simulated nodes have the same settings. The role that acts on a key decides it.
 //!
-//! Where the files do not show the value of that role, the verdict says so.
+//! Where the files do not show the value of that role, a run that can depend on the value is inconclusive.
 //!
 //! A cluster created with Kafka 4.1 or later takes `min.insync.replicas` from its first controller, while an older
 //! cluster uses the brokers' value. If the files do not show which case applies, the run takes the lower value.
 
 use super::node::{Gap, Node, Role};
 use super::{Found, Properties, suggestions};
+use crate::UnknownSetting;
+use crate::grammar::cluster::kafka_version::ELIGIBLE_LEADERS;
 use broker_node::KafkaKey;
-use reports::AssumptionKind::{Ignored, Setting, Unknown};
-use std::collections::BTreeMap;
+use reports::AssumptionKind::{Ignored, Unknown};
+use std::collections::BTreeSet;
 
 /// The beginnings of the keys by which controllers decide.
 const OF_CONTROLLERS: [&str; 7] = [
@@ -26,8 +28,9 @@ const OF_BOTH: [&str; 7] =
     ["connection", "default.replication.", "max.connections", "metadata.", "num.partitions", "queued.", "socket."];
 const MINIMUM: &str = "min.insync.replicas";
 const UNCLEAN: &str = "unclean.leader.election.enable";
-/// A cluster that began with this version or a later one takes its minimum from its first controller (KIP-966).
-const MINIMUM_OF_CONTROLLERS: (u32, u32) = (4, 1);
+const SESSION: &str = "broker.session.timeout.ms";
+/// Controllers size the topics that clients create, and brokers the automatic ones. No single value stands for both.
+const SIZES: [&str; 2] = ["default.replication.factor", "num.partitions"];
 const ROLES: [Role; 2] = [Role::Broker, Role::Controller];
 
 /// The settings for all simulated nodes.
@@ -35,6 +38,7 @@ pub(crate) struct Merged {
     pub(crate) shown: Properties,
     /// See [`Found::if_unknown`].
     pub(crate) assumed: Properties,
+    pub(crate) unknown: Vec<UnknownSetting>,
 }
 
 impl Found {
@@ -66,9 +70,14 @@ impl Found {
         }
         let of_controllers = self.nodes_of(Role::Controller).iter().filter_map(|node| node.version).max();
         match of_controllers {
-            Some(version) if version >= MINIMUM_OF_CONTROLLERS => Some(Role::Controller),
+            Some(version) if version.is_at_least(ELIGIBLE_LEADERS) => Some(Role::Controller),
             Some(_) => Some(Role::Broker),
-            None => (self.nodes.iter().filter_map(|node| node.version).max()? < MINIMUM_OF_CONTROLLERS)
+            None => self
+                .nodes
+                .iter()
+                .filter_map(|node| node.version)
+                .max()?
+                .is_before(ELIGIBLE_LEADERS)
                 .then_some(Role::Broker),
         }
     }
@@ -142,13 +151,13 @@ impl Found {
                 let lowest = values.min_by_key(|value| value.map_or(Some(1), |text| text.trim().parse::<u32>().ok()));
                 let text = format!(
                     "Your brokers and controllers differ in {name}. The controllers' value counts if the cluster began \
-                     with Kafka 4.1 or later, which is unknown. The run assumes the lower value."
+                     with Kafka 4.1 or later, which is unknown. The run assumes the lower value; choose with --set."
                 );
                 return Ok((lowest.flatten().cloned(), Some(Unknown.decisive(text))));
             }
-            None => Some(Setting.decisive(format!(
-                "Your brokers and controllers differ in {name}. All nodes here have the brokers' value."
-            ))),
+            None if SIZES.contains(&name) => return Err(format!("{name} (the brokers and the controllers)")),
+            // The other keys limit the connections and the metadata log of each node. Clients connect only to brokers.
+            None => None,
         };
         Ok((chosen, assumption.or_else(|| self.replaced_by_cluster(name))))
     }
@@ -163,25 +172,45 @@ impl Found {
     /// # Errors
     /// The nodes of one role differ in a key that `matters`.
     pub(crate) fn merged(&mut self, matters: &dyn Fn(&KafkaKey) -> bool) -> Result<Merged, String> {
-        let mut merged = Merged { shown: self.listed(), assumed: Properties::new() };
+        let mut merged = Merged { shown: self.listed(), assumed: Properties::new(), unknown: Vec::new() };
         let mut differences = Vec::new();
-        // Each gap is named, with the values that the run assumes for it.
         let of_nodes = self.nodes.iter().filter_map(|node| node.gap.clone());
-        let all_gaps = of_nodes.chain(ROLES.into_iter().filter_map(|role| self.missing(role)));
-        let mut gaps: BTreeMap<Gap, Vec<String>> = all_gaps.map(|gap| (gap, Vec::new())).collect();
+        for Gap { cause, missing_file, .. } in BTreeSet::from_iter(of_nodes.chain(self.missing(Role::Broker))) {
+            let reason = format!("{cause}, so some settings are unknown. Add {missing_file} with another --config.");
+            merged.unknown.push(UnknownSetting { key: None, reason });
+        }
+        let hides_any_key = !merged.unknown.is_empty();
 
         for key in KafkaKey::all().iter().filter(|key| matters(key)) {
             let name = key.name.to_owned();
             merged.shown.remove(&name);
-            if let Some(value) = self.if_unknown(key)
-                && let Some(gap) = self.gap_for(&name)
+            if [MINIMUM, UNCLEAN, SESSION].contains(&key.name)
+                && let Some(Gap { cause, missing_file, .. }) = self.gap_for(&name)
             {
-                gaps.entry(gap).or_default().push(format!("{name}={value}"));
-                merged.assumed.insert(name, value.to_owned());
-                continue;
+                let remedy = format!("Add {missing_file} with another --config, or use --set {name}=VALUE.");
+                if !hides_any_key {
+                    let reason = format!("{cause}, so {name} is unknown. {remedy}");
+                    merged.unknown.push(UnknownSetting { key: Some(name.clone()), reason });
+                }
+                if let Some(value) = self.if_unknown(key) {
+                    // The less safe value can explain a failure.
+                    if key.name == MINIMUM || value == "true" {
+                        let text = format!("{cause}, so the run assumes {name}={value}. {remedy}");
+                        self.assumptions.push(Unknown.decisive(text));
+                    }
+                    merged.assumed.insert(name, value.to_owned());
+                    continue;
+                }
             }
             match self.choose(key) {
                 Ok((value, assumption)) => {
+                    let unknown = assumption.iter().filter(|assumption| assumption.kind == Unknown);
+                    merged.unknown.extend(
+                        unknown.map(|assumption| UnknownSetting {
+                            key: Some(name.clone()),
+                            reason: assumption.text.clone(),
+                        }),
+                    );
                     merged.shown.extend(value.map(|value| (name, value)));
                     self.assumptions.extend(assumption);
                 }
@@ -189,23 +218,12 @@ impl Found {
             }
         }
 
-        self.assumptions.extend(gaps.iter().map(|(gap, assumed)| Unknown.decisive(sentence(gap, assumed))));
         if differences.is_empty() {
             return Ok(merged);
         }
         Err(format!(
-            "it has several different brokers, but all simulated ones share their settings; choose with --set: {}",
+            "it has several different brokers or controllers, but all simulated nodes share their settings; choose with --set: {}",
             differences.join(", ")
         ))
     }
-}
-
-fn sentence(Gap { cause, missing_file, .. }: &Gap, assumed: &[String]) -> String {
-    let values = match assumed {
-        [] => "the defaults of omitted keys".to_owned(),
-        _ => format!("{}, and the defaults of other omitted keys", assumed.join(" and ")),
-    };
-    format!(
-        "{cause}, so some settings are unknown. The run assumes {values}. Add {missing_file} with another --config, or use --set."
-    )
 }

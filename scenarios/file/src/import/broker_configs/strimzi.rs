@@ -1,8 +1,10 @@
 //! Strimzi's resource `Kafka`, alone or among other resources.
 
-use super::{Found, Node, Properties, scalar, suggestions};
-use reports::AssumptionKind::{Ignored, Setting};
+use super::{Found, Node, Properties, scalar, suggestions, versions};
+use reports::AssumptionKind::Ignored;
 use serde_json::Value;
+
+pub(super) const API_GROUP: &str = "kafka.strimzi.io";
 
 /// The operator drops the keys that begin with one of these, apart from the exceptions.
 const FORBIDDEN: &str = "advertised. authorizer. broker. controller. cordoned.log.dirs host.name inter.broker.listener.name \
@@ -18,12 +20,39 @@ fn is_forbidden(key: &str) -> bool {
     !is_allowed && FORBIDDEN.split(' ').any(|start| key.to_lowercase().starts_with(start))
 }
 
-pub(super) fn read(documents: &[Value]) -> Result<Found, String> {
-    // `kubectl get` wraps its resources in a list.
-    let resources =
-        documents.iter().flat_map(|one| one["items"].as_array().map_or(std::slice::from_ref(one), Vec::as_slice));
+/// The oldest of the versions of the brokers and of their metadata, because the metadata version limits the features.
+fn version(kafka: &Value) -> Option<crate::KafkaVersion> {
+    let paths =
+        ["/spec/kafka/version", "/spec/kafka/metadataVersion", "/status/kafkaVersion", "/status/kafkaMetadataVersion"];
+    let stated = paths.into_iter().filter_map(|path| versions::of_tag(&scalar(kafka.pointer(path)?)?));
+    let of_image =
+        kafka["spec"]["kafka"]["image"].as_str().and_then(|image| super::images::Image::named(image).version);
+
+    stated.chain(of_image).reduce(versions::older)
+}
+
+/// Refuses the parts of a resource that could change a verdict, and that a run does not simulate.
+fn check_simulated(resource: &Value) -> Result<(), String> {
+    let spec = if resource["kind"] == "Kafka" { &resource["spec"]["kafka"] } else { &resource["spec"] };
+    if ["Kafka", "KafkaUser"].iter().any(|kind| resource["kind"] == *kind) && !spec["quotas"].is_null() {
+        return Err(
+            "`quotas` cannot be simulated; to test without them, remove them from a copy of the file".to_owned()
+        );
+    }
+    let volumes = spec["storage"]["volumes"].as_array().into_iter().flatten();
+    if volumes.chain([&spec["storage"]]).any(|storage| storage["type"] == "ephemeral") {
+        return Err("ephemeral storage loses its data with its pod, but simulated disks survive a restart; remove \
+            `storage` from a copy of the file, and use the step `wipe` for each replaced pod"
+            .to_owned());
+    }
+    Ok(())
+}
+
+/// `resources` are those of Strimzi's API group.
+pub(super) fn read(resources: &[&Value]) -> Result<Found, String> {
+    resources.iter().copied().try_for_each(check_simulated)?;
     let mut found = Found { may_be_empty: true, ..Found::default() };
-    for kafka in resources.clone().filter(|one| one["kind"] == "Kafka") {
+    for kafka in resources.iter().filter(|resource| resource["kind"] == "Kafka") {
         let name = format!("cluster {}", kafka["metadata"]["name"].as_str().unwrap_or("without a name"));
         let config = kafka["spec"]["kafka"]["config"].as_object().into_iter().flatten().map(|(key, value)| {
             let invalid = || format!("`{}` in spec.kafka.config needs a single value", suggestions::shortened(key));
@@ -37,18 +66,9 @@ pub(super) fn read(documents: &[Value]) -> Result<Found, String> {
         if !kafka["spec"]["kafka"]["tieredStorage"].is_null() {
             config.insert("remote.log.storage.system.enable".to_owned(), "true".to_owned());
         }
-        found.nodes.push(Node::new(name, config));
-    }
-    if found.nodes.is_empty() {
-        return Err("this YAML or JSON is neither a Strimzi resource of kind Kafka nor a Compose file; for any other, use the output of \
-            `kafka-configs --describe --all --broker ID`".to_owned());
+        found.nodes.push(Node { version: version(kafka), ..Node::new(name, config) });
     }
 
     found.notes.push("read spec.kafka.config; the scenario decides the number of nodes".to_owned());
-    if resources.clone().any(|one| one["kind"] == "KafkaTopic") {
-        found.assumptions.push(
-            Setting.decisive("The resources of kind KafkaTopic were not read; --set takes their keys.".to_owned()),
-        );
-    }
     Ok(found)
 }

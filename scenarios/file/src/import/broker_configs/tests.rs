@@ -13,7 +13,7 @@ fn applied(file: impl AsRef<[u8]>, own: &str, set: Option<&str>) -> Result<Strin
     let notes = overrides.add_files(&[("file", file.as_ref())]);
     assert!(!format!("{notes:?}").contains("hunter2"), "{notes:?}");
     notes?;
-    overrides.apply(&mut scenario);
+    overrides.apply(&mut scenario, false).unwrap();
     Ok(scenario.cluster.config.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" "))
 }
 
@@ -71,6 +71,11 @@ fn a_file_that_cannot_be_read_whole_is_refused_without_its_secrets() {
         (COMPOSE.replace("hunter2", "*hunter2"), "invalid YAML or JSON in line 5"),
         (COMPOSE.replace("  one:", "  one:\n    env_file: kafka.env"), "docker compose config"),
         (STRIMZI.replace("kind: Kafka", "kind: KafkaConnect"), "neither"),
+        (STRIMZI.replace("kafka.strimzi.io", "kafka.example.org"), "apiVersion"),
+        (STRIMZI.replace("    config:", "    storage: { type: ephemeral }\n    config:"), "`wipe`"),
+        (STRIMZI.replace("    config:", "    quotas: { type: kafka }\n    config:"), "`quotas`"),
+        (format!("{DESCRIBED}All configs for topic orders are:\n"), "topics or clients"),
+        ("node.id=1\nconfluent.tier.enable=true".to_owned(), "confluent.tier.enable cannot"),
         (STRIMZI.replace("ssl.key.password", "min.insync.replicas"), "a key twice"),
         (DESCRIBED.replace("broker 1", "topic orders"), "describes no broker"),
         (DESCRIBED.replace("6000 ", "60\n00 "), "line 4"),
@@ -114,13 +119,12 @@ fn safety(files: &[&str], set: &[&str]) -> (String, String) {
     let mut overrides = Overrides::default();
     set.iter().for_each(|set| overrides.set(set).unwrap());
     overrides.add_files(&Vec::from_iter(files.iter().map(|text| ("file", text.as_bytes())))).unwrap();
-    overrides.apply(&mut scenario);
+    overrides.apply(&mut scenario, false).unwrap();
 
     let config = &scenario.cluster.config;
     let unclean = config.get("unclean.leader.election.enable").map_or("false".to_owned(), ToString::to_string);
-    let assumptions = scenario.cluster.given.assumptions.iter();
-    let unknown = assumptions.filter(|assumption| assumption.kind == reports::AssumptionKind::Unknown);
-    (format!("{} {unclean}", config["min.insync.replicas"]), unknown.map(|assumption| &*assumption.text).collect())
+    let unknown = scenario.cluster.given.unknown.iter().map(|setting| &*setting.reason);
+    (format!("{} {unclean}", config["min.insync.replicas"]), unknown.collect())
 }
 
 #[track_caller]
@@ -152,7 +156,11 @@ fn a_value_for_the_whole_cluster_counts_for_each_role() {
         None,
     );
     assert_safety(&[&unclean(&[("DYNAMIC_BROKER", "true")]), CONTROLLER], "1 false", None);
-    assert_safety(&[&unclean(&[("DYNAMIC_DEFAULT_BROKER", "false")])], "1 false", Some("assumes the defaults"));
+    assert_safety(
+        &[&unclean(&[("DYNAMIC_DEFAULT_BROKER", "false")])],
+        "1 false",
+        Some("broker.session.timeout.ms is unknown"),
+    );
 
     let shared = "Default configs for brokers in the cluster are:\n  min.insync.replicas=1 sensitive=false synonyms={}";
     assert_safety(&[BROKER, "process.roles=controller\nmin.insync.replicas=2", shared], "1 false", None);
@@ -164,16 +172,16 @@ fn a_value_for_the_whole_cluster_counts_for_each_role() {
 
 #[test]
 fn a_value_of_a_role_without_a_file_is_unknown_and_not_the_safer_one() {
-    let both = "min.insync.replicas=1 and unclean.leader.election.enable=false";
+    let both = "min.insync.replicas is unknown";
     for roles in ["broker", "BROKER", "${ROLES}"] {
         assert_safety(&[&BROKER.replace("broker", roles)], "1 false", Some(both));
     }
     assert_safety(&[&LOGGED.replace("node.id = 1", "process.roles = [broker]")], "1 false", Some(both));
-    assert_safety(&[&format!("{BROKER}\nunclean.leader.election.enable=true")], "1 true", Some("enable=true"));
+    assert_safety(&[&format!("{BROKER}\nunclean.leader.election.enable=true")], "1 true", Some("enable is unknown"));
     assert_safety(&[CONTROLLER], "1 false", Some("No file describes a broker"));
     // This listing shows that the cluster has no minimum of its own.
     let listed = description("min.insync.replicas", &[("STATIC_BROKER", "2"), ("DEFAULT", "1")]);
-    assert_safety(&[&listed], "2 false", Some("assumes unclean"));
+    assert_safety(&[&listed], "2 false", Some("enable is unknown"));
     let changed = listed.replace("All configs", "Dynamic configs");
     assert_safety(&[&changed], "2 false", Some("Without --all"));
 
@@ -237,4 +245,63 @@ fn the_mounted_file_can_be_added() {
     assert_safety(&[&service("bitnami/kafka:4.0", mount), "node.id=1"], "1 false", None);
     assert_safety(&[&service("apache/kafka", mount), "min.insync.replicas=3"], "2 false", None);
     assert_safety(&[&service("bitnami/kafka:4.0", mount), CONTROLLER], "1 false", Some("mounts /own"));
+}
+
+/// A scenario with the settings of one file.
+fn adopted(file: &str, own: &str, is_built_in: bool) -> Scenario {
+    let mut scenario: Scenario = format!("name = 'a'\n{own}").parse().unwrap();
+    let mut overrides = Overrides::default();
+    overrides.add_files(&[("file", file.as_bytes())]).unwrap();
+    overrides.choose_broker(None).unwrap();
+    overrides.apply(&mut scenario, is_built_in).unwrap();
+    scenario
+}
+
+#[test]
+fn the_feature_levels_follow_from_the_version_in_each_format() {
+    let strimzi = |fields: &str| STRIMZI.replace("    config:", &format!("    {fields}\n    config:"));
+    let confluent = "apiVersion: platform.confluent.io/v1beta1\nkind: Kafka\nspec:\n  image:\n    application: ";
+    let newest = include_str!("../../../../tests/inputs/described-4.3.1.txt");
+    for (file, expected) in [
+        (service("apache/kafka:3.9.1", ""), "3.9.1 0 false"),
+        (service("apache/kafka:4.0.0", ""), "4.0.0 2 false"),
+        (service("apache/kafka:latest", ""), "unknown 0 false"),
+        (service("bitnami/kafka:4.1.0-debian-12-r1", ""), "4.1.0 2 true"),
+        (service("confluentinc/cp-kafka:7.9.2", ""), "3.9 0 false"),
+        (service("mirror/cp-server:8.1.0.arm64", ""), "4.1 2 true"),
+        (service("quay.io/strimzi/kafka:0.48.0-kafka-4.1.0", ""), "4.1.0 2 true"),
+        (service("example/own-kafka:4.3", ""), "unknown 0 false"),
+        (COMPOSE.to_owned(), "4.0 2 false"),
+        (STRIMZI.to_owned(), "unknown 0 false"),
+        (strimzi("version: 4.1.1\n    metadataVersion: 4.1-IV1"), "4.1.1 2 true"),
+        (strimzi("version: 4.1.1\n    metadataVersion: 3.9-IV0"), "3.9 0 false"),
+        (format!("{confluent}confluentinc/cp-server:8.0.0"), "4.0 2 false"),
+        (format!("{LOGGED}[2026-03-01] INFO Kafka version: 8.1.0-ccs (AppInfoParser)"), "4.1 2 true"),
+        (include_str!("../../../../tests/inputs/described-3.9.1.txt").to_owned(), "3.9 0 false"),
+        (newest.to_owned(), "4.3 2 true"),
+        (newest.replace("DYNAMIC_DEFAULT_BROKER_CONFIG:min.insync.replicas=2, ", ""), "unknown 0 false"),
+        ("zookeeper.connect=zk:2181\nbroker.id=1".to_owned(), "3.9 0 false"),
+    ] {
+        let saved: Scenario = adopted(&file, "", false).to_toml().parse().unwrap();
+        let crate::Cluster { kafka_version, transaction_version, eligible_leaders, .. } = saved.cluster;
+        assert_eq!(format!("{} {transaction_version} {eligible_leaders}", kafka_version.unwrap()), expected, "{file}");
+    }
+}
+
+#[test]
+fn the_keys_of_kafka_3_keep_their_effect() {
+    let file = "broker.id=1\nzookeeper.connect=zk:2181\nlog.message.timestamp.difference.max.ms=5000";
+    let expected = "broker.session.timeout.ms=18000 log.message.timestamp.after.max.ms=5000 \
+        log.message.timestamp.before.max.ms=5000 min.insync.replicas=1";
+    assert_eq!(applied(file, "", None).as_deref(), Ok(expected));
+}
+
+#[test]
+fn only_a_topic_that_the_user_wrote_can_be_safer_than_the_cluster() {
+    let topic =
+        "[[topic]]\nname = 'a'\nreplication-factor = 3\nconfig = { min.insync.replicas = 2, flush.messages = 1 }";
+    for (is_built_in, expected) in [(true, (2, 0)), (false, (3, 2))] {
+        let topic = &adopted("default.replication.factor=2", topic, is_built_in).topics[0];
+        assert_eq!((topic.replication_factor, topic.config.len()), expected);
+    }
 }

@@ -2,5 +2,6 @@
 
 pub mod events;
 pub(crate) mod layout;
+pub(crate) mod situations;
 pub(crate) mod topic_settings;
 pub mod view;

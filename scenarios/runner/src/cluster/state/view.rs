@@ -128,6 +128,7 @@ pub struct View {
     /// When the processes of nodes started and ended.
     pub processes: Vec<ProcessChange>,
     pub facts: reports::accounting::Facts,
+    pub(crate) situations: super::situations::Situations,
     pub(crate) signals: crate::observers::coverage_signals::Collector,
 }
 
@@ -320,6 +321,7 @@ impl View {
     fn apply(&mut self, at: SimTime, node: NodeId, fact: &Observation) {
         self.facts.observe(Duration::from_nanos(moment(at).0), node, fact);
         self.signals.observe(node, fact);
+        self.situations.observe(Duration::from_nanos(moment(at).0), fact);
         if !self.without_observations {
             let observed = Observed { at: Duration::from_nanos(moment(at).0), node, fact: fact.clone() };
             self.observed.push(observed, OBSERVATIONS_KEPT);

@@ -187,6 +187,15 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
         let state = if is_on { "on" } else { "off" };
         return Err(NotReady::refused(&format!("eligible leader replicas could not be turned {state}"), &error));
     }
+    if let Some(version) = scenario.cluster.kafka_version
+        && scenario.cluster.software.apache.is_none()
+    {
+        for feature in version.disabled_group_features() {
+            if let Err(error) = client.admin().update_feature(feature, 0).await {
+                return Err(NotReady::refused(&format!("{feature} could not be turned off"), &error));
+            }
+        }
+    }
     let session = scene.recorder.session();
     for topic in &scenario.topics {
         let ask = TopicAsk::Create(i32::try_from(topic.partitions).unwrap_or(i32::MAX));

@@ -120,6 +120,8 @@ pub(super) fn check_run(
     });
     let unobservable: Vec<String> = unobservable.collect();
     requirements.extend(of_clients.requirements);
+    requirements
+        .extend(evidence.shared.view(|view| super::real_cluster::requirements(scenario, view, &evidence.faults)));
 
     CheckedRun {
         history,

@@ -4,6 +4,7 @@ mod assumptions;
 mod checks;
 mod limits;
 pub(crate) mod node_failures;
+pub(super) mod real_cluster;
 mod report;
 mod requirements;
 

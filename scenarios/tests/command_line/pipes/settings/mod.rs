@@ -28,7 +28,7 @@ fn a_stored_run_has_the_settings_but_no_passwords() {
     for part in [
         FLAGS,
         "applied: log.retention.hours, min.insync.replicas",
-        "cluster: listeners",
+        "harmless: authorizer.class.name, listeners",
         "4: num.partitons",
         "ssl.key.password",
     ] {

@@ -110,7 +110,12 @@ pub(super) fn select_with_settings(
     } else {
         "this broker cannot run them"
     };
-    let mut left_out = Requirements::from_iter(left_out(&names, &format!("{why}; {}", how_to_ask(software))));
+    let reason = if args.settings.config.is_empty() && args.settings.set.is_empty() {
+        format!("{why}; {}", how_to_ask(software))
+    } else {
+        format!("{why} with your settings; add those, and {}", how_to_ask(software))
+    };
+    let mut left_out = Requirements::from_iter(left_out(&names, &reason));
     left_out.extend(args.scenarios.iter().filter_map(|name| only_by_name(name, &args.tags)));
     Ok(Selection { scenarios, left_out })
 }
@@ -241,6 +246,11 @@ fn with_settings(
 ) -> Result<Vec<Named>> {
     let settings = Settings::read_for(args, application)?;
     let mut scenarios = runnable(scenarios, &settings.software, is_typed)?;
+    // If none of them suits the settings, the error below explains the first one.
+    let suits = |named: &Named| named.is_swarm() || is_typed(named) || settings.suit(&named.named, &named.scenario);
+    if !settings.flags.is_empty() && scenarios.iter().any(suits) {
+        scenarios.retain(suits);
+    }
     for one in scenarios.iter_mut().filter(|one| one.is_swarm() && !settings.flags.is_empty()) {
         let why = "the swarm generates its own clients, topics and sizes; remove --set and --max-memory, and give the settings of brokers to --config";
         let kept = match settings.kept_by_swarm()? {
