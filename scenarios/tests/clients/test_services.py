@@ -61,7 +61,6 @@ RUNS = [
     (f"lonely.toml {PLAIN} --rate 2/s", "", [], [ALL]),
     (f"calm.toml {PLAIN}", "auto.offset.reset=latest", [], [ALL]),
     (f"kill.toml {PLAIN} --rate 2/s", "new-group", ["copies-complete"], [LOST]),
-    (f"early-kill.toml {PLAIN} --rate 5/s", "never-commits", [], ["add --never-commits"]),
     long(f"early-kill.toml {PLAIN} --rate 5/s --never-commits shop", "never-commits", ["copies-complete"], [LOST]),
     (f"refusals.toml {PLAIN}", "retry.backoff.ms=120000 retry.backoff.max.ms=120000", [], [ALL]),
     (f"kill-in-transaction.toml {ONCE}", "transactional.id=shop", [], [f"{ALL}, each once"]),
@@ -107,6 +106,12 @@ def test_a_run_has_the_right_verdict_and_evidence(folder, tmp_path, arguments, h
     text = (tmp_path / "run" / "report.txt").read_text().partition("\nWhat happened")[0]
     assert (code, [one["check"] for one in report["violations"]]) == (10 if checks else 0, checks), text
     assert [phrase for phrase in phrases if phrase not in " ".join(text.split())] == [], text
+
+
+def test_a_group_that_never_commits_makes_a_restart_inconclusive(folder):
+    arguments = f"run early-kill.toml --seed 1 {PLAIN} --rate 5/s -- {SERVICE} never-commits"
+    code, report, _ = trial(folder, *shlex.split(arguments))
+    assert code == 11 and "add --never-commits shop" in report["reasons"][0]
 
 
 def hunt(folder, flags, habits):

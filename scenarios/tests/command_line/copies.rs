@@ -42,9 +42,33 @@ fn computed_values_are_only_counted_on_request_and_a_missing_copy_still_fails() 
         format!("{RUN} --expect at-least-once {flags} -- ./write {}", records.join(" "))
     };
 
-    user.sees(&run("", &[30, 30, 50]), 10, &["lost records or changed their values", "add --changes-values"]);
-    user.sees(&run("--changes-values", &[30, 30, 50]), 0, &["out has 3 of 3 records", "only counted"]);
+    user.sees(&run("", &[30, 30, 50]), 11, &["one value of a key in place of another", "add --changes-values"]);
+    user.sees(&run("--changes-values", &[30, 30, 50]), 0, &["out has 3 of 3 records"]);
     user.sees(&run("--changes-values", &[30, 50]), 10, &["lost records: out lacks 1 of 3", "--changes-values"]);
+}
+
+#[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
+fn counted_copies_prove_nothing_once_a_repeated_key_was_read_again() {
+    let user = crate::guests::user("", "./copy; test $1 = once || ./copy");
+    user.write("input", "lamp\t30\nlamp\t10\n");
+    let run =
+        |flags: &str| format!("run one.toml --seed 1 --topic in --topic out --copies in:out --input input {flags}");
+
+    user.sees(&run("--changes-values -- sh app.sh once"), 0, &[]);
+    user.sees(&run("--changes-values -- sh app.sh twice"), 11, &["a second copy can hide the loss"]);
+    user.sees(&run("--changes-values --check true -- sh app.sh twice"), 0, &[]);
+    user.sees(&run("-- sh app.sh twice"), 0, &[]);
+}
+
+#[test]
+fn the_output_of_kcat_needs_its_format() {
+    let user = crate::user::User::new();
+    user.write(
+        "input",
+        r#"{"topic":"in","partition":0,"offset":0,"tstype":"create","ts":1,"broker":1,"key":null,"payload":"a"}"#,
+    );
+    user.sees("serve --port 0 --feed in --input input -- true", 14, &["looks like the output of `kcat -J`"]);
 }
 
 #[test]

@@ -12,8 +12,6 @@ use reports::{Assumption, AssumptionKind};
 use scenarios_runner::cluster::View;
 
 const GIVEN: &str = "A new group got the start of its topics as its position, as if it had run before the input came. auto.offset.reset was not used for that.";
-const UNFOUNDED: &str = "A group committed nothing, but got its first position again after a restart. That can hide a loss with \
-    auto.offset.reset=latest; if it never commits, add --never-commits GROUP.";
 
 #[derive(Default)]
 pub(crate) struct FirstOffsets {
@@ -62,10 +60,18 @@ impl FirstOffsets {
             let text = format!("Group {} never commits, so it has no position after a restart.", OneLine(group));
             all.push(AssumptionKind::Setting.decisive(text));
         }
-        if self.readers.values().any(|after_restart| *after_restart) {
-            all.push(AssumptionKind::Default.decisive(UNFOUNDED.to_owned()));
-        }
         all
+    }
+
+    /// Why the run cannot pass. In production, a group that never commits has no position after a restart, and can skip
+    /// records with `auto.offset.reset=latest`.
+    pub(crate) fn gap(&self) -> Option<String> {
+        let (group, _) = self.readers.iter().find(|(_, after_restart)| **after_restart)?;
+        let group = OneLine(group.as_str());
+        Some(format!(
+            "group {group} committed nothing, but got its first position again after a restart; if it never commits, \
+             add --never-commits {group}"
+        ))
     }
 
     /// Returns `None` if the response stays as it is.

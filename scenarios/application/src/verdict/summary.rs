@@ -137,9 +137,12 @@ impl Outside {
             activity.results = results;
         }
         if goal.has_check {
+            // The user's check decides what the number of copies cannot.
+            judged.requirements = judged.requirements.into_iter().filter(|listed| listed.name != RESULT).collect();
             user_check::judge(&activity, doubt, &mut judged);
         }
         judged.assumptions.extend(activity.first_offsets.assumptions());
+        judged.gaps.extend(activity.first_offsets.gap());
         activity.old_versions.report(self.application.is_some(), &mut judged);
         self.diagnose(seen, &activity, &mut judged);
         judged.lines.extend(activity.remarks.iter().cloned());

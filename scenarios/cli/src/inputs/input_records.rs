@@ -157,10 +157,8 @@ fn read_input(path: &Path, args: &ApplicationArgs) -> Result<Vec<Record>, String
 
     let records = read_records(&bytes.into())?;
     if args.input_format.is_none() && is_of_kcat(&records[0].1) {
-        eprintln!(
-            "note: {}: each line is one value; for the output of `kcat -J`, add --input-format json",
-            path.display()
-        );
+        let choice = "add `--input-format json` for its records, or `--input-format text` to send each line as a value";
+        return Err(format!("it looks like the output of `kcat -J`; {choice}"));
     }
     Ok(plain(records))
 }

@@ -102,12 +102,11 @@ impl<'a> Project<'a> {
             project
                 .assume(Setting.minor(format!("The Compose file uses variables that are not set: {}.", list(&unset))));
         }
-        let extension = path.extension().unwrap_or_default().to_string_lossy();
-        let other = path.with_extension(format!("override.{extension}"));
-        if read(&other).is_ok() {
+        // Compose merges such a file into the project, so the first file alone describes another system.
+        let mut overrides = ["yaml", "yml"].map(|ending| path.with_extension(format!("override.{ending}"))).into_iter();
+        if let Some(other) = overrides.find(|other| read(other).is_ok()) {
             let name = other.file_name().unwrap_or_default().display();
-            project
-                .assume(Ignored.decisive(format!("{name} was not read; pass the output of `docker compose config`.")));
+            return Err(format!("{name} overrides this file; pass the output of `docker compose config`"));
         }
         Ok(project)
     }

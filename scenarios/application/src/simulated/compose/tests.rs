@@ -149,3 +149,12 @@ fn an_unsupported_file_is_refused_with_the_service_and_the_remedy() {
     }
     assert!(read("services: { a: { image: x } }", &[], &[]).err().unwrap().contains("no service is a Kafka broker"));
 }
+
+#[test]
+fn a_file_that_another_one_overrides_is_refused() {
+    let text = [KAFKA, "  app: { build: . }\n"].concat();
+    for name in ["compose.override.yaml", "compose.override.yml"] {
+        let why = read(&text, &[], &[(name, "services: {}")]).err().unwrap();
+        assert!(why.contains(&format!("{name} overrides this file")), "{why}");
+    }
+}

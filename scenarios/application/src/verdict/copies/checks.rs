@@ -2,10 +2,11 @@
 
 use super::traces::{KeyTrace, SHOWN, Traces, Wanted};
 use crate::Judged;
+use crate::verdict::RESULT;
 use crate::{Activity, Seen};
 use crate::{Feed, Guarantee};
 use checker::cite;
-use checker::{Acks, CheckResult, OpKind, Outcome};
+use checker::{Acks, CheckResult, OpKind, Outcome, RequirementKind};
 use reports::account::{Entry, Kind};
 use reports::text::{counted, moment, number};
 use std::time::Duration;
@@ -15,6 +16,9 @@ const COMPARED_VALUES: &str = "Values were compared, because each copy has the v
 
 const UNEXPLAINED_VALUES: &str = "the application wrote one value of a key in place of another, without reading it \
     again. If it computes its values, add --changes-values; otherwise it copies the wrong ones";
+
+const ONLY_COUNTED: &str = "the application changes values and has processed records again, so a second copy can hide \
+    the loss of another record with the same key; give each record its own key, or add --check";
 
 /// The records of the input that must have a copy.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,7 +66,7 @@ impl Feed {
         out: &mut Judged,
     ) -> Option<Shortfall> {
         let (input, output) = (&self.input, self.output());
-        let Traces { wanted, keys: traces, aborted, keeps_values, has_unexplained_values } =
+        let Traces { wanted, keys: traces, aborted, keeps_values, has_unexplained_values, may_hide_loss } =
             self.traces(seen, activity, wall_ms);
         if wanted.is_empty() {
             out.gaps.push(format!("nothing was written to {input}, so no copy was checked"));
@@ -70,10 +74,8 @@ impl Feed {
         }
         if has_unexplained_values {
             out.gaps.push(UNEXPLAINED_VALUES.to_owned());
-        } else if !keeps_values && traces.len() < wanted.len() {
-            let text = "The application changes values, so the copies of a repeated or missing key were only counted. \
-                A doubled record can hide a lost one.";
-            out.assumptions.push(reports::AssumptionKind::NotSearched.decisive(text.to_owned()));
+        } else if may_hide_loss && self.guarantee != Some(Guarantee::ExactlyOnce) {
+            out.requirements.add(RequirementKind::Application.missing(RESULT, ONLY_COUNTED));
         }
 
         let is_past = |record: &Wanted| record.place.is_some_and(|(id, offset)| activity.backlog.is_past(id, offset));

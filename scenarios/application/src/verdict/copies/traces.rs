@@ -39,6 +39,9 @@ pub(super) struct Traces<'a> {
     /// A value stands in for another, more often than the application has read or retried it. Either the application
     /// computes its values, or it copies the wrong ones.
     pub(super) has_unexplained_values: bool,
+    /// The copies were only counted, and the application has read or sent a record of a repeated key again. A second
+    /// copy of that record can stand in for a lost one.
+    pub(super) may_hide_loss: bool,
 }
 
 /// What happened to one key in the output.
@@ -63,6 +66,11 @@ pub(super) struct KeyTrace<'a> {
 }
 
 impl KeyTrace<'_> {
+    /// The number of sends without an acknowledgement, each of which the application may have repeated.
+    fn retries(&self) -> usize {
+        self.sends.iter().filter(|(op, ..)| op.outcome != Outcome::Ok).count()
+    }
+
     /// Sorts the acknowledged copies that the final reads lack by what became of them. No correct timestamp is before `earliest_ms`.
     fn follow_removed(&mut self, seen: &Seen<'_>, earliest_ms: i64) {
         let acknowledged = self
@@ -184,10 +192,15 @@ impl Feed {
                 let [of_records, copies] = values(trace);
                 let fetched = trace.records.iter().map(|index| fetches.get(&wanted[*index].place?).copied());
                 let reads = fetched.map(|count| count.unwrap_or(1));
-                let retries = trace.sends.iter().filter(|(op, ..)| op.outcome != Outcome::Ok).count();
-                is_unexplained(of_records.into_iter().zip(reads), &copies, retries)
+
+                is_unexplained(of_records.into_iter().zip(reads), &copies, trace.retries())
             });
         let keeps_values = has_known_values && !has_unexplained_values;
+        let is_read_again = |index: &usize| wanted[*index].place.and_then(|place| fetches.get(&place)) > Some(&1);
+        let may_hide_loss = !keeps_values
+            && keys.iter().any(|trace| {
+                trace.records.len() > 1 && (trace.retries() > 0 || trace.records.iter().any(is_read_again))
+            });
         for trace in &mut keys {
             let [of_records, copies] =
                 values(trace).map(|values| if keeps_values { values } else { vec![None; values.len()] });
@@ -197,7 +210,14 @@ impl Feed {
             let partition = |index: &usize| wanted[*index].place.map(|(partition, _)| partition);
             trace.is_out_of_order &= trace.records.iter().all(|index| partition(index) == partition(&trace.records[0]));
         }
-        Traces { wanted, keys, aborted: aborted.unwrap_or_default(), keeps_values, has_unexplained_values }
+        Traces {
+            wanted,
+            keys,
+            aborted: aborted.unwrap_or_default(),
+            keeps_values,
+            has_unexplained_values,
+            may_hide_loss,
+        }
     }
 
     /// Our own records, and then those of the application that a consumer with read_committed gets.
