@@ -97,21 +97,21 @@ impl Secrets {
 
     fn add_passwords(&mut self, origin: &str, text: &str) {
         for password in passwords_in(text).into_iter().filter(|password| !is_placeholder(password.text)) {
-            self.add_value(origin, password.text, MASK);
-
-            // An ordinary word is still recognized after the name of its setting, or in its URL.
             let start = password.text.as_ptr().addr() - text.as_ptr().addr();
             let lead = match password.setting_at {
                 Some(at) => &text[at..start],
                 None => text[..start].rsplit([' ', '"', '\'', '=']).next().unwrap_or_default(),
             };
-            if !lead.is_empty() && !is_distinctive(password.text) {
-                self.add_spellings(origin, &format!("{lead}{}", password.text), &format!("{lead}{MASK}"), true);
-            }
-
             // In a property, `;`, `&` and spaces are part of the value.
-            if password.is_bare && password.setting_at.is_some_and(|at| text[..at].trim().is_empty()) {
-                self.add_value(origin, text[start..].lines().next().unwrap_or_default().trim_end(), MASK);
+            let is_property = password.is_bare && password.setting_at.is_some_and(|at| text[..at].trim().is_empty());
+            let rest_of_line = is_property.then(|| text[start..].lines().next().unwrap_or_default().trim_end());
+
+            for value in rest_of_line.into_iter().chain([password.text]) {
+                self.add_value(origin, value, MASK);
+                // An ordinary word is still recognized after the name of its setting, or in its URL.
+                if !lead.is_empty() && !is_distinctive(password.text) {
+                    self.add_spellings(origin, &format!("{lead}{value}"), &format!("{lead}{MASK}"), true);
+                }
             }
         }
     }
