@@ -66,8 +66,10 @@ pub(crate) struct Surroundings {
     past: VecDeque<Period>,
     /// When each pair of nodes was cut off from each other.
     cut_at: LeanMap<(NodeId, NodeId), SimTime>,
-    /// When each node worked again after the last end of its process. `None` if it does not yet.
-    restarted: LeanMap<NodeId, Option<SimTime>>,
+    /// The nodes whose process has ended, and that do not work again yet.
+    stopped: BTreeSet<NodeId>,
+    /// When each node last worked again after the end of a process.
+    restarted: LeanMap<NodeId, SimTime>,
     /// Since when each broker is fenced.
     fenced: LeanMap<NodeId, SimTime>,
     /// When each broker last held back replication because of a throttle.
@@ -175,17 +177,17 @@ impl Surroundings {
     }
 
     pub(crate) fn process_ended(&mut self, node: NodeId) {
-        self.restarted.insert(node, None);
+        self.stopped.insert(node);
     }
 
     pub(crate) fn has_restarted_since(&self, node: NodeId, time: SimTime) -> bool {
-        self.restarted.get(&node).is_some_and(|at| *at > Some(time))
+        self.restarted.get(&node).is_some_and(|at| *at > time)
     }
 
     pub(crate) fn change(&mut self, at: SimTime, conditions: Conditions) {
         for node in self.now.conditions.down.difference(&conditions.down) {
-            if let Some(restarted) = self.restarted.get_mut(node) {
-                restarted.get_or_insert(at);
+            if self.stopped.remove(node) {
+                self.restarted.insert(*node, at);
             }
         }
         self.may_elect |= self.active_controller.is_some_and(|node| conditions.down.contains(&node));

@@ -228,6 +228,22 @@ fn a_new_process_must_answer_only_the_requests_since_its_start() {
 }
 
 #[test]
+fn a_second_power_loss_does_not_blame_the_process_between_the_two() {
+    let is_late = |back: u64| {
+        let down = Conditions { down: some(&[2]), ..Conditions::default() };
+        let mut cluster = Cluster::new(ctx());
+        cluster.0.node_down(NodeId(2), SimTime(10_000_000_000));
+        cluster.conditions(10, &down);
+        cluster.conditions(back, &Conditions::default());
+        cluster.0.node_down(NodeId(2), SimTime(24_000_000_000));
+        cluster.conditions(24, &down);
+        cluster.0.exchanged(&checker::Exchange { is_answered: false, ..fetch(SimTime(25_000_000_000), 10_000, 0) });
+        cluster.fired().contains(&"answer-in-time".to_owned())
+    };
+    assert_eq!([14, 16].map(is_late), [true, false]);
+}
+
+#[test]
 fn with_small_fetches_a_leader_may_wait_while_a_replica_catches_up() {
     let is_late = |has_small_fetches, seconds: u64| {
         let mut cluster = Cluster::new(Context { has_small_fetches, ..ctx() });
