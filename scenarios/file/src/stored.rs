@@ -1,8 +1,8 @@
 //! Reads the scenarios that earlier releases have stored, in run folders, bundles, corpora, shards and links.
 //!
 //! A stored scenario keeps its meaning when a default changes: each key in [`FORMER_DEFAULTS`] that it omits gets the
-//! former value. This needs no version number, because [`Scenario::to_toml`] writes each of
-//! these keys unless the former value is the right one. A file that a user has written takes today's defaults.
+//! former value. This needs no version number, because [`Scenario::to_toml`] writes each of these keys unless the
+//! former value is the right one. A file that a user has written takes today's defaults.
 
 use crate::document::{Field, Node};
 use crate::grammar::scenario::Scenario;
