@@ -113,7 +113,10 @@ pub(super) fn select_with_settings(
     let reason = if args.settings.config.is_empty() && args.settings.set.is_empty() {
         format!("{why}; {}", how_to_ask(software))
     } else {
-        format!("{why} with your settings; add those, and {}", how_to_ask(software))
+        format!(
+            "{why} with your settings; `{} run NAME` with the same flags says why",
+            scenarios_program::shell::program()
+        )
     };
     let mut left_out = Requirements::from_iter(left_out(&names, &reason));
     left_out.extend(args.scenarios.iter().filter_map(|name| only_by_name(name, &args.tags)));
