@@ -55,6 +55,9 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
         leave_features_to_version(&mut draw);
     }
     let mut draw = user_settings::apply(draw, kept, &mut Dice::new(seed, "user settings"))?;
+    if draw.cluster.kafka_version.is_some() && software.apache.is_none() {
+        user_settings::avoid_differences(&mut draw);
+    }
     if software.apache.is_some() {
         draw.run.max_work = Some(APACHE_WORK);
     } else if !kept.is_empty() {

@@ -7,7 +7,11 @@ use super::settings;
 use crate::swarm::faults::last_replica::{self, Weakness};
 use crate::swarm::random::Dice;
 use crate::swarm::safety::Safety;
-use scenarios_file::{Action, Allowed, Config, ConfigScope, Heal, Scenario, SimDuration, Step, Trigger, config_keys};
+use scenarios_file::{
+    Action, Allowed, AutoOffsetReset, Config, ConfigScope, Heal, Scenario, SimDuration, Step, Target, Trigger,
+    Workload, config_keys,
+};
+use scenarios_runner::phases::provokes_difference;
 
 /// The replication factor of topics, unless the settings have `default.replication.factor`.
 const REPLICAS: u32 = 3;
@@ -103,6 +107,29 @@ fn adopt(scenario: &mut Scenario, kept: &Config) {
     // The drawn timers would understate how long the team's clients wait.
     scenario.omit_timers();
     scenario.adopt_cluster(kept);
+}
+
+/// Removes the faults and clients under which our broker is safer than Kafka. Their runs would be inconclusive.
+pub(crate) fn avoid_differences(scenario: &mut Scenario) {
+    let Scenario { cluster, topics, workloads, steps, nemesis, .. } = scenario;
+    // Kafka mishandles a reassignment that removes an absent replica, or that replaces a running one.
+    let mut may_reassign = topics.iter().all(|topic| topic.replication_factor == cluster.brokers);
+    steps.retain(|step| match &step.action {
+        Action::Reassign(_) => std::mem::take(&mut may_reassign),
+        action => !provokes_difference(action, cluster),
+    });
+    nemesis.retain(|rule| {
+        let action = rule.draw(Target::AnyNode, None, &mut |_| 0);
+        !matches!(action, Action::Reassign(_)) && !provokes_difference(&action, cluster)
+    });
+
+    workloads.retain(|workload| !matches!(workload, Workload::AdminChurn(_)));
+    for workload in workloads {
+        if let Workload::ShareConsume(group) = workload {
+            group.auto_offset_reset = AutoOffsetReset::Earliest;
+        }
+    }
+    crate::swarm::faults::drop_idle_nemeses(scenario);
 }
 
 fn has_tiered_topic(scenario: &Scenario) -> bool {

@@ -10,6 +10,7 @@ use crate::swarm::faults::transient;
 use crate::swarm::stress::Aimed;
 use broker_wire::ApiKey::{EndTxn, Produce};
 use scenarios_file::{Action, Cost, NodeDown, Scenario, Step, Target};
+use scenarios_runner::phases::provokes_difference;
 use std::time::Duration;
 
 /// The most faults of the cluster in one run.
@@ -39,7 +40,7 @@ impl Draw<'_> {
 
         // Several faults can add up to more than the longest one.
         let count = if self.subject.longest > FAILOVER { MOST } else { 1 };
-        let steps = match turn % 4 {
+        let mut steps = match turn % 4 {
             0 => self.lonely_leader()?,
             1 => (0..count).filter_map(|index| self.gust(index)).collect(),
             2 => (0..count).filter_map(|index| self.of_swarm(turn / 4, index)).collect(),
@@ -49,6 +50,11 @@ impl Draw<'_> {
                 self.stop_broker(Action::PowerLoss, length)?
             }
         };
+        // Where our broker is safer than the user's Kafka, the run would be inconclusive.
+        let cluster = &self.subject.scenario.cluster;
+        if cluster.kafka_version.is_some() && cluster.software.apache.is_none() {
+            steps.retain(|step| !provokes_difference(&step.action, cluster));
+        }
         Some(self.leaving_a_broker(steps))
     }
 
