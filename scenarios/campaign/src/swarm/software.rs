@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The most scenarios that the swarm draws to find one that fits.
 const MAX_DRAWS: u64 = 100_000;
-/// If none of this many storms fits a team's settings, the seed gets another kind of draw.
+/// If none of this many storms fits a broker, the seed gets another kind of draw.
 const MAX_STORMS: u64 = 100;
 /// A team's settings must fit one of this many.
 const SAMPLE: u64 = 300;
@@ -56,7 +56,7 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
     }
     let mut draw = user_settings::apply(draw, kept, &mut Dice::new(seed, "user settings"))?;
     if draw.cluster.kafka_version.is_some() && software.apache.is_none() {
-        user_settings::avoid_differences(&mut draw);
+        draw = user_settings::avoid_differences(draw)?;
     }
     if software.apache.is_some() {
         draw.run.max_work = Some(APACHE_WORK);
@@ -103,7 +103,7 @@ pub fn can_keep(software: &Software, kept: &Config) -> bool {
 pub fn draw_for(software: &Software, kept: &Config, seed: u64) -> Scenario {
     let is_small = software.apache.is_some() && Dice::new(seed, "size").percent(SMALL_CHANCE);
     let own_seed = |nth: u64| if nth == 0 { seed } else { xxh3_64_with_seed(&nth.to_le_bytes(), seed) };
-    let storms = if stress::is_drawn(seed) { MAX_STORMS } else { 0 };
+    let storms = if stress::is_drawn(seed) && kept.is_empty() { MAX_STORMS } else { 0 };
     let found =
         (0..storms).map(own_seed).find_map(|seed| adapt(software, kept, stress::draw(seed), seed)).or_else(|| {
             (0..MAX_DRAWS).find_map(|nth| attempt(software, kept, own_seed(nth), is_small && nth < SMALL_DRAWS))

@@ -8,11 +8,13 @@ use crate::swarm::faults::last_replica::{self, Weakness};
 use crate::swarm::random::Dice;
 use crate::swarm::safety::Safety;
 use scenarios_file::{
-    Action, Allowed, AutoOffsetReset, Config, ConfigScope, Heal, Scenario, SimDuration, Step, Target, Trigger,
-    Workload, config_keys,
+    Action, Allowed, AutoOffsetReset, Config, ConfigScope, Heal, NodeChange, Scenario, SimDuration, Step, Target,
+    Trigger, Workload, config_keys,
 };
 use scenarios_runner::phases::provokes_difference;
 
+/// The tag of a draw whose faults are a sequence of [`last_replica`].
+const SEQUENCE: &str = "last-replica";
 /// The replication factor of topics, unless the settings have `default.replication.factor`.
 const REPLICAS: u32 = 3;
 /// Kafka's default of `broker.session.timeout.ms`.
@@ -36,7 +38,8 @@ pub(crate) fn apply(mut scenario: Scenario, kept: &Config, dice: &mut Dice) -> O
     }
     let safety = Safety::of(&scenario).filter(|safety| !safety.allows_losses())?;
     let replicas = number(kept, "default.replication.factor").unwrap_or(REPLICAS);
-    if scenario.cluster.brokers < replicas.max(REPLICAS) {
+    // The clients and faults of a storm fit only the short timeouts of its own brokers.
+    if scenario.cluster.brokers < replicas.max(REPLICAS) || crate::swarm::stress::is_storm(&scenario) {
         return None;
     }
 
@@ -51,10 +54,14 @@ pub(crate) fn apply(mut scenario: Scenario, kept: &Config, dice: &mut Dice) -> O
     scenario.tags.push(Safety::KeptPages.tag().to_owned());
 
     // Before transaction version 2, a late request can tear a transaction, whatever the settings are (KAFKA-17754).
-    if scenario.workloads.iter().any(|workload| workload.transactional().is_some()) {
+    if has_transactions(&scenario) {
         scenario.steps.retain(|step| step.action.word() != "delay-request");
         scenario.nemesis.retain(|rule| rule.pool().word != "delay-request");
     }
+    // The dropped directory could hold the only replica that is in sync.
+    let drops_logs =
+        |action: &Action| matches!(action, Action::Reconfigure(edit) if edit.change == NodeChange::DropDirectory);
+    scenario.steps.retain(|step| !drops_logs(&step.action));
     set_replicas(&mut scenario, replicas);
     adopt(&mut scenario, kept);
     crate::swarm::faults::drop_idle_nemeses(&mut scenario);
@@ -75,6 +82,8 @@ fn replace_faults(scenario: &mut Scenario, kept: &Config, dice: &mut Dice) {
         scenario.steps.extend(steps);
     }
     scenario.nemesis.clear();
+    scenario.tags.retain(|tag| tag != SEQUENCE);
+    scenario.tags.push(SEQUENCE.to_owned());
     scenario.run.heal = Heal::All;
     scenario.run.duration = SimDuration::from_millis(second + session + WRITES_MS);
     last_replica::shorten_write_back(scenario);
@@ -109,9 +118,15 @@ fn adopt(scenario: &mut Scenario, kept: &Config) {
     scenario.adopt_cluster(kept);
 }
 
-/// Removes the faults and clients under which our broker is safer than Kafka. Their runs would be inconclusive.
-pub(crate) fn avoid_differences(scenario: &mut Scenario) {
-    let Scenario { cluster, topics, workloads, steps, nemesis, .. } = scenario;
+/// Removes the faults and clients under which our broker is safer than Kafka, because their runs would be inconclusive.
+/// `None` if the draw is about such a situation.
+pub(crate) fn avoid_differences(mut scenario: Scenario) -> Option<Scenario> {
+    // Kafka skips the marker for a partition without a leader.
+    if has_transactions(&scenario) && scenario.tags.iter().any(|tag| tag == SEQUENCE) {
+        return None;
+    }
+
+    let Scenario { cluster, topics, workloads, steps, nemesis, .. } = &mut scenario;
     // Kafka mishandles a reassignment that removes an absent replica, or that replaces a running one.
     let mut may_reassign = topics.iter().all(|topic| topic.replication_factor == cluster.brokers);
     steps.retain(|step| match &step.action {
@@ -129,7 +144,12 @@ pub(crate) fn avoid_differences(scenario: &mut Scenario) {
             group.auto_offset_reset = AutoOffsetReset::Earliest;
         }
     }
-    crate::swarm::faults::drop_idle_nemeses(scenario);
+    crate::swarm::faults::drop_idle_nemeses(&mut scenario);
+    Some(scenario)
+}
+
+fn has_transactions(scenario: &Scenario) -> bool {
+    scenario.workloads.iter().any(|workload| workload.transactional().is_some())
 }
 
 fn has_tiered_topic(scenario: &Scenario) -> bool {
