@@ -118,9 +118,17 @@ fn adopt(scenario: &mut Scenario, kept: &Config) {
     scenario.adopt_cluster(kept);
 }
 
-/// Removes the faults and clients under which our broker is safer than Kafka, because their runs would be inconclusive.
+/// Removes the faults under which our broker is safer than Kafka, because their runs would be inconclusive.
 /// `None` if the draw is about such a situation.
 pub(crate) fn avoid_differences(mut scenario: Scenario) -> Option<Scenario> {
+    // These clients recreate topics and replace reassignments.
+    if scenario
+        .workloads
+        .iter()
+        .any(|workload| matches!(workload, Workload::AdminChurn(_) | Workload::AdminRequests(_)))
+    {
+        return None;
+    }
     // Kafka skips the marker for a partition without a leader.
     if has_transactions(&scenario) && scenario.tags.iter().any(|tag| tag == SEQUENCE) {
         return None;
@@ -138,7 +146,6 @@ pub(crate) fn avoid_differences(mut scenario: Scenario) -> Option<Scenario> {
         !matches!(action, Action::Reassign(_)) && !provokes_difference(&action, cluster)
     });
 
-    workloads.retain(|workload| !matches!(workload, Workload::AdminChurn(_)));
     for workload in workloads {
         if let Workload::ShareConsume(group) = workload {
             group.auto_offset_reset = AutoOffsetReset::Earliest;
