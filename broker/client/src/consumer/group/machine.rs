@@ -260,6 +260,7 @@ impl Machine {
             self.commit_automatically(now, &known, position);
         }
         self.closing = Closing::Committing;
+        self.offsets.is_closing = true;
     }
 
     pub(super) fn is_closed(&self) -> bool {

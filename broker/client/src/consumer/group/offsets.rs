@@ -81,11 +81,13 @@ pub(super) struct Offsets {
     commits: VecDeque<Commit>,
     lookups: Vec<Lookup>,
     last_number: u64,
+    /// The member is closing, so it will not join a later generation.
+    pub(super) is_closing: bool,
 }
 
 impl Offsets {
     pub(super) fn new(group: GroupId, timeout: Duration) -> Self {
-        Offsets { group, timeout, commits: VecDeque::new(), lookups: Vec::new(), last_number: 0 }
+        Offsets { group, timeout, commits: VecDeque::new(), lookups: Vec::new(), last_number: 0, is_closing: false }
     }
 
     /// Adds a commit. Returns its number.
@@ -210,7 +212,7 @@ impl Offsets {
         if let Some(commit) = self.commits.front_mut()
             && commit.attempts.token == Some(token)
         {
-            if let Some(result) = commit.answered(now, answer, standing.ownership, requests) {
+            if let Some(result) = commit.answered(now, answer, standing.ownership, self.is_closing, requests) {
                 self.finish_commit(now, result.err(), settled);
             }
             return true;
@@ -295,6 +297,7 @@ impl Commit {
         now: MonoTime,
         answer: &Answer,
         ownership: &Ownership,
+        is_closing: bool,
         requests: &mut Requests,
     ) -> Option<Result<(), ClientError>> {
         self.attempts.token = None;
@@ -323,7 +326,7 @@ impl Commit {
         if code.is_none() {
             return Some(Ok(()));
         }
-        if (is_temporary(code) && !topic_is_gone) || (moved_on && self.is_held(ownership)) {
+        if (is_temporary(code) && !topic_is_gone) || (moved_on && !is_closing && self.is_held(ownership)) {
             self.attempts.failed(now, requests);
             return None;
         }

@@ -326,6 +326,15 @@ fn closing_commits_and_then_leaves() {
 }
 
 #[test]
+fn closing_leaves_at_once_if_the_generation_of_the_last_commit_has_ended() {
+    let mut member = Member::with(GroupConfig { auto_commit: true, ..config(Assignor::Range) }, &[0]);
+    member.machine.close(member.now, &|partition| Some(offset(partition, 30)));
+    member.run();
+    member.commit(ErrorCode::IllegalGeneration);
+    assert_eq!(member.waiting(), [ApiKey::LeaveGroup]);
+}
+
+#[test]
 fn closing_reports_a_commit_without_a_response_as_indeterminate() {
     let mut member = Member::with(GroupConfig { auto_commit: true, ..config(Assignor::Range) }, &[0]);
     member.machine.close(member.now, &|partition| Some(offset(partition, 30)));
