@@ -64,16 +64,16 @@ impl Node {
     }
 }
 
-/// Whether `trial` has written this scenario file: in the folder of a run, as a campaign's variant, or in a corpus.
+/// Whether `trial` has written this scenario file: for a run, a shrunk failure, a campaign's variant or a corpus.
 #[allow(clippy::disallowed_methods, reason = "the command line reads a user's file before any simulation starts")]
 pub(crate) fn is_stored(path: &Path, text: &str) -> bool {
-    let is_of_run = ["scenario.toml", "smallest.toml"].iter().any(|name| path.ends_with(name))
-        && path.with_file_name("run.json").exists();
+    let is_of_run = path.ends_with("scenario.toml") && path.with_file_name("run.json").exists();
+    let is_shrunk = path.ends_with("smallest.toml") && text.contains("# Shrunk from ");
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let is_variant = path.parent().is_some_and(|folder| folder.ends_with("variants"))
         && stem.len() == 16
         && u64::from_str_radix(&stem, 16).is_ok();
-    is_of_run || is_variant || text.starts_with("# kafka-trial/corpus/")
+    is_of_run || is_shrunk || is_variant || text.starts_with("# kafka-trial/corpus/")
 }
 
 /// The key had no effect in any release, because the simulated page cache holds every file.
