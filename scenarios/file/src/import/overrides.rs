@@ -444,7 +444,7 @@ mod tests {
             if !files.is_empty() {
                 overrides.add_files(&Vec::from_iter(files.iter().map(|text| ("", text.as_bytes())))).unwrap();
             }
-            overrides.apply(&mut scenario);
+            overrides.apply(&mut scenario, false).unwrap();
 
             let Scenario { cluster, topics, .. } = scenario;
             let minimum = cluster.config["min.insync.replicas"].to_string();
