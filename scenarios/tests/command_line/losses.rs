@@ -19,8 +19,8 @@ fn a_loss_that_the_settings_cause_fails_with_kafkas_rule_and_the_cure() {
     let phrases = ["acknowledged records are gone", "a higher min.insync.replicas", "Kafka documents this"];
     user.sees("run leader-alone --seed 42 --config server.properties", 10, &phrases);
 
-    let explore = "explore leader-alone --runs 1 --no-shrink --config server.properties --format junit";
-    user.sees(explore, 10, &["classname=\"leader-alone\"> <failure"]);
+    let explore = "explore leader-alone --runs 9 --fail-fast --no-shrink --config server.properties --format junit";
+    user.sees(explore, 10, &["classname=\"leader-alone\"> <failure", "To prevent it: flush.messages=1"]);
 }
 
 #[test]
@@ -80,9 +80,11 @@ fn generated_faults_lose_records_only_with_unsafe_settings() {
         (["crash", "crash", "power-loss"], settings(1, false), checker::Reason::LossBeyondBudget),
         (["crash", "crash", "crash"], settings(2, true), checker::Reason::UncleanElection),
     ] {
-        let seed = (0..500).find(|seed| has_faults(&draw(&safe, *seed), words)).unwrap();
-        let [kept, lost] = [&safe, &weak].map(|kept| scenarios_spec::run(&draw(kept, seed), seed, &Default::default()));
-        assert_eq!(kept.verdict, checker::Verdict::Pass, "{:?}", kept.reasons);
-        assert_eq!(reports::documented_reason(&lost), Some(reason), "seed {seed}");
+        // A power loss can spare all unsynced writes, so not each seed loses records.
+        let run = |kept, seed| scenarios_spec::run(&draw(kept, seed), seed, &Default::default());
+        let mut seeds = (0..500).filter(|seed| has_faults(&draw(&safe, *seed), words)).take(8);
+        let seed = seeds.find(|seed| reports::documented_reason(&run(&weak, *seed)) == Some(reason)).unwrap();
+        let survived = run(&safe, seed);
+        assert_eq!(survived.verdict, checker::Verdict::Pass, "seed {seed}: {:?}", survived.reasons);
     }
 }

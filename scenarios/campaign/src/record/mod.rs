@@ -139,12 +139,20 @@ pub struct Problem {
     pub faults: String,
 }
 
+/// What broke first. If Kafka documents that behavior, its rule and the setting that prevents it follow.
+pub(crate) fn explained_failure(report: &RunReport) -> Option<String> {
+    let failure = reports::failure(report)?;
+    let Some(reason) = reports::documented_reason(report) else { return Some(failure) };
+    let cure = reason.prevention().map(|setting| format!(" To prevent it: {setting}.")).unwrap_or_default();
+    Some(format!("{failure} {}{cure}", reason.rule()))
+}
+
 impl From<&Done> for Record {
     fn from(done: &Done) -> Self {
         let why = || match (&done.compared, &done.ending) {
             (Some(Compared::Different { how: why }), _) | (_, Ending::Panicked(why)) => why.clone(),
             (_, Ending::Judged(report)) => {
-                reports::failure(report).or_else(|| report.reasons.first().cloned()).unwrap_or_default()
+                explained_failure(report).or_else(|| report.reasons.first().cloned()).unwrap_or_default()
             }
         };
         let mut record = Record {

@@ -165,7 +165,8 @@ fn explanation(report: &RunReport, check: &str, sentences: Vec<String>) -> Strin
         check.starts_with(KNOWN) || reports::first_check(report).is_none_or(|first| check.starts_with(first));
     let phrase = if is_first { None } else { reports::kinds::examples_of(report).remove(check) };
     let closed = |phrase: &String| format!("{}.", phrase.trim_end_matches('.'));
-    let failure = phrase.as_ref().map(closed).or(reports::failure(report)).or(report.reasons.first().map(closed));
+    let failure =
+        phrase.as_ref().map(closed).or(crate::record::explained_failure(report)).or(report.reasons.first().map(closed));
     let errors = report.account().worst(reports::account::Kind::Errors).map(|entry| entry.sentence.clone());
     let is_forced = report.timeline.guests.as_ref().is_some_and(|guests| guests.has_forced_switch);
     let lines = report.timeline.caveats.iter().cloned().chain(is_forced.then(|| NOT_REPEATABLE.to_owned()));
