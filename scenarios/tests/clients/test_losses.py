@@ -19,9 +19,9 @@ LAPTOP = """services:
     ("--runs 3", "1", 10),
     # The file does not state the number of replicas, so the leader can change.
     ("--runs 3 --config laptop.yaml", "1", 10),
-    long("--runs 6 --set min.insync.replicas=1", "all", 10),
-    long("--runs 6 --set unclean.leader.election.enable=true", "all", 10),
-    long("--runs 12 --set replication.factor=1", "all", 10),
+    long("--fail-fast --set min.insync.replicas=1", "all", 10),
+    long("--fail-fast --set unclean.leader.election.enable=true", "all", 10),
+    long("--fail-fast --set replication.factor=1", "all", 10),
     long("--runs 12 --config laptop.yaml --set min.insync.replicas=2", "all", 0),
 ])
 def test_a_hunt_loses_records_only_with_unsafe_settings(tmp_path: Path, flags: str, acks: str, code: int) -> None:

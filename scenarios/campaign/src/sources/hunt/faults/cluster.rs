@@ -32,8 +32,9 @@ pub(crate) fn weaknesses(scenario: &Scenario) -> Vec<Weakness> {
 impl Draw<'_> {
     /// The faults of the cluster in its `turn`. `None` if the application sends nothing.
     pub(crate) fn of_cluster(&mut self, turn: u64) -> Option<Vec<Step>> {
-        if turn % 4 == 1
-            && let Some(steps) = self.last_replica(turn / 4)
+        // A power loss can spare all unsynced writes, so an unsafe setting gets half of the turns.
+        if matches!(turn % 4, 1 | 2)
+            && let Some(steps) = self.last_replica(turn)
         {
             return Some(steps);
         }
