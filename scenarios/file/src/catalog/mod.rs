@@ -120,8 +120,13 @@ fn load(clients: ClientKind, path: &Path, is_stored: fn(&Path, &str) -> bool) ->
     // The scenario in the folder of a run refers to each secret that it has used as a name.
     let text =
         String::from_utf8_lossy(&scenarios_program::secrets::known().restore_or_fill(text.as_bytes())).into_owned();
-    let text = if is_stored(path, &text) { stored::with_former_defaults(&text) } else { text };
-    let scenario = parse_for(clients, &file, &text)?;
+    let scenario = if is_stored(path, &text) {
+        // Errors must name the lines of the file as it is written.
+        parse_for(clients, &file, &stored::with_former_defaults(&text))
+            .map_err(|errors| parse_for(clients, &file, &text).err().unwrap_or(errors))?
+    } else {
+        parse_for(clients, &file, &text)?
+    };
     check_supported_for(clients, &file, &text, &scenario)?;
     Ok(Loaded { scenario, file, text })
 }
