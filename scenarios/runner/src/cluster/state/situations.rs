@@ -11,6 +11,8 @@ pub(crate) enum Situation {
     Leaderless,
     /// A transaction was decided, and one of its partitions had no leader to write the marker.
     MarkerWithoutLeader,
+    /// `min.insync.replicas` was set while a partition had no leader.
+    MinimumSetWithoutLeader,
     /// A voter found that another one had a new disk.
     VoterDiskReplaced,
     ReplicaDamaged,
@@ -73,7 +75,11 @@ impl Situations {
             }
             Observation::QuorumDiskReplaced(_) => self.note(Situation::VoterDiskReplaced, true),
             Observation::ReplicaDamaged(_) => self.note(Situation::ReplicaDamaged, true),
-            Observation::ConfigChanged(fact) => self.configured.extend(fact.topic.clone()),
+            Observation::ConfigChanged(fact) => {
+                self.configured.extend(fact.topic.clone());
+                let is_offline = self.partitions.values().any(|state| state.leader.is_none());
+                self.note(Situation::MinimumSetWithoutLeader, is_offline && &*fact.key == "min.insync.replicas");
+            }
             Observation::TopicCreated(fact) => {
                 if !self.created.insert(fact.name.clone()) && self.configured.contains(&fact.name) {
                     self.recreated.insert(fact.topic);

@@ -8,8 +8,12 @@ use crate::cluster::state::situations::Situation;
 use broker_types::{Mark, NodeId};
 use checker::{Requirement, RequirementKind};
 use reports::FaultLine;
-use scenarios_file::{Action, AutoOffsetReset, Cluster, DiskModel, KafkaVersion, Scenario, Target, UnknownSetting};
+use scenarios_file::{
+    Action, AutoOffsetReset, Cluster, Config, DiskModel, KafkaVersion, Scenario, Target, UnknownSetting,
+};
 use std::time::Duration;
+
+const MINIMUM: &str = "min.insync.replicas";
 
 /// A way in which our broker is deliberately safer than Apache Kafka.
 struct Difference {
@@ -77,9 +81,12 @@ const DIFFERENCES: &[Difference] = &[
     },
     Difference {
         name: "changed-minimum",
-        story: "min.insync.replicas changed and an ISR shrank, and Kafka can then keep wrong eligible leaders",
+        story: "min.insync.replicas changed while replicas were missing, and Kafka can then get eligible leaders wrong",
         has_acted: |run| {
-            run.scenario.cluster.eligible_leaders && run.altered("min.insync.replicas") && run.reached(Mark::IsrShrunk)
+            run.scenario.cluster.eligible_leaders
+                && run.altered(MINIMUM)
+                && (run.saw(Situation::MinimumSetWithoutLeader)
+                    || run.may_raise_minimum() && run.reached(Mark::IsrShrunk))
         },
     },
     Difference {
@@ -91,9 +98,7 @@ const DIFFERENCES: &[Difference] = &[
         name: "commit-below-minimum",
         story: "an ISR fell below min.insync.replicas, and Kafka before 3.7 still commits records then",
         has_acted: |run| {
-            let configs = run.scenario.all_topics().map(|topic| &topic.config).chain([&run.scenario.cluster.config]);
-            let minimum =
-                configs.filter_map(|config| config.get("min.insync.replicas")?.to_string().parse().ok()).max();
+            let minimum = run.configs().filter_map(minimum_of).max();
             run.version.is_before((3, 7)) && run.view.situations.smallest_isr.is_some_and(|size| Some(size) < minimum)
         },
     },
@@ -235,10 +240,26 @@ impl Run<'_> {
         self.faults_of(&["alter-config"]).any(|fault| fault.hit.keys.iter().any(|own| own == key))
     }
 
+    /// The settings of each topic, and those of the cluster.
+    fn configs(&self) -> impl Iterator<Item = &Config> {
+        self.scenario.all_topics().map(|topic| &topic.config).chain([&self.scenario.cluster.config])
+    }
+
+    /// Whether a step sets a minimum above the lowest one in the scenario.
+    fn may_raise_minimum(&self) -> bool {
+        let changes = self.scenario.actions().filter_map(|action| match action {
+            Action::AlterConfig(change) => minimum_of(&change.config),
+            _ => None,
+        });
+        let changed: Vec<usize> = changes.collect();
+        let of_cluster = minimum_of(&self.scenario.cluster.config).unwrap_or(1);
+        let lowest = self.configs().filter_map(minimum_of).chain(changed.iter().copied()).fold(of_cluster, usize::min);
+        changed.is_empty() || changed.iter().any(|minimum| *minimum > lowest)
+    }
+
     /// Whether a topic has this key, or the cluster has the key for its default.
     fn sets(&self, key: &str) -> bool {
-        let configs = self.scenario.all_topics().map(|topic| &topic.config).chain([&self.scenario.cluster.config]);
-        self.altered(key) || configs.flat_map(|config| config.keys()).any(|own| own.ends_with(key))
+        self.altered(key) || self.configs().flat_map(|config| config.keys()).any(|own| own.ends_with(key))
     }
 
     fn depends_on(&self, setting: &UnknownSetting) -> bool {
@@ -250,6 +271,10 @@ impl Run<'_> {
             Some(_) => !expect.at_most.is_empty() || !expect.by.is_empty(),
         }
     }
+}
+
+fn minimum_of(config: &Config) -> Option<usize> {
+    config.get(MINIMUM)?.to_string().parse().ok()
 }
 
 fn had_effect(fault: &FaultLine) -> bool {
