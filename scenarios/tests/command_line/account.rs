@@ -109,7 +109,7 @@ fn a_file_of_settings_applies_to_topics_or_is_refused() {
     let user = User::new();
     user.sees(
         "run unplugged.toml --seed 1 -v --config one-replica.properties",
-        0,
+        10,
         &["no leader is left", "orders-5", "harmless: super.users"],
     );
     user.sees("scenario check unplugged.toml --config cluster-and-topic.yaml", 14, &["KafkaTopic", "--set"]);

@@ -2,18 +2,21 @@
 
 use crate::user::User;
 
-const LAST_REPLICA: &str = "run last-replica.toml --seed 1 --no-files";
+const LAST_REPLICA: &str = "run last-replica.toml --no-files";
 const SAFE: &str = "default.replication.factor=3\nmin.insync.replicas=2";
 
 #[test]
 fn the_last_replica_loses_records_unless_the_version_has_eligible_leaders() {
     let user = User::new();
     user.write("safe.properties", SAFE);
-    for flags in ["old-cluster.yaml", "described-3.9.1.txt", "safe.properties"] {
-        user.sees(&format!("{LAST_REPLICA} --config {flags}"), 10, &["acknowledged records are gone"]);
-    }
-    for flags in ["described-4.3.1.txt", "safe.properties --set kafka.version=4.1"] {
-        user.sees(&format!("{LAST_REPLICA} --config {flags}"), 0, &["none was lost"]);
+    // The power loss reaches acknowledged records with about one seed in four.
+    for (seed, older, newer) in [
+        (1, "old-cluster.yaml", "old-cluster.yaml --set kafka.version=4.1"),
+        (1, "described-3.9.1.txt", "described-4.3.1.txt"),
+        (15, "safe.properties", "safe.properties --set kafka.version=4.1"),
+    ] {
+        user.sees(&format!("{LAST_REPLICA} --seed {seed} --config {older}"), 10, &["acknowledged records are gone"]);
+        user.sees(&format!("{LAST_REPLICA} --seed {seed} --config {newer}"), 0, &["none was lost"]);
     }
 }
 
@@ -38,6 +41,8 @@ fn each_regression_of_a_kafka_bug_names_its_difference() {
         let run = format!("run {scenario} --seed 1 --no-files --set kafka.version=4.3.1");
         user.sees(&run, 11, &[&format!("({difference})")]);
     }
+    // Kafka is safe if the minimum falls while the partition has a leader.
+    user.sees("run lowered-minimum --seed 1 --no-files --set kafka.version=4.3.1", 0, &[]);
 }
 
 #[test]
