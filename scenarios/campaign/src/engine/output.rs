@@ -50,6 +50,9 @@ pub fn out_folder(out: Option<&Path>) -> &Path {
 /// # Errors
 /// The folder cannot be created, or does not accept a new file.
 pub fn create_folder(dir: &Path) -> Result<()> {
+    if dir.is_file() {
+        return Err(Error::Usage(format!("{} is a file; give --out a folder", dir.display())));
+    }
     let created = std::fs::create_dir_all(dir).and_then(|()| tempfile::tempfile_in(dir));
     created.map(drop).map_err(|error| Error::cannot_write(dir, error))
 }

@@ -112,7 +112,7 @@ fn check(setup: &Setup, deadline: SimDuration, condition: &Predicate) -> Require
         let time = reports::text::moment(Duration::from_nanos(at));
         let was = reading.map_or("had no value".to_owned(), |reading| format!("was {reading}"));
         let mut evidence = vec![format!("{time}: {} {was}, but the scenario expects {condition}", condition.subject)];
-        let missed = RequirementKind::Limit.violated(&name, &format!("expected-by: {}", evidence[0]));
+        let missed = RequirementKind::Limit.violated(&name, &evidence[0]);
         let proof = cite::proof(|| {
             let subject = match &condition.subject {
                 Subject::Partition { partition, .. } => {

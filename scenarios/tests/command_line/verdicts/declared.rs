@@ -17,7 +17,13 @@ fn user_with(rest: &str) -> User {
 #[test]
 fn the_probes_of_the_runner_are_no_evidence() {
     let user = user_with(&format!("workload = [{PRODUCER}]\nrun.duration = '1s'\nexpect.at-most.lost = 0"));
-    user.sees("run own.toml --seed 1", 0, &["20 records were acknowledged"]);
+    let run = user.json("run own.toml --seed 1");
+    let cases = |name: &str| {
+        let mut all = run["requirements"].as_array().unwrap().iter();
+        all.find(|listed| listed["name"] == name).unwrap()["cases"].as_u64().unwrap()
+    };
+    assert_eq!(cases("lost-write"), cases("workload 1 (produce)"));
+    user.sees("run own.toml --seed 1", 0, &[&format!("{} records were acknowledged", cases("lost-write"))]);
 
     // The broker refuses each record of the workload, but not the small probe.
     let refused = "own.toml --set max.message.bytes=1000";

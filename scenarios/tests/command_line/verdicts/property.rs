@@ -164,7 +164,7 @@ impl Case {
         user.write("accepted", &accepted);
 
         let config = match self.subject {
-            Subject::Application => "num.partitions=2\n",
+            Subject::Application => "num.partitions=2\ndefault.replication.factor=1\n",
             Subject::Producer => "default.replication.factor=3\nmin.insync.replicas=2\n",
             Subject::LateCondition => "broker.session.timeout.ms=2000\nbroker.heartbeat.interval.ms=400\n",
         };

@@ -47,6 +47,7 @@ fn plan(shard: (u64, u64)) -> Plan {
         seed: None,
         crash_points,
         needs_each: false,
+        declared: Default::default(),
     }
 }
 

@@ -49,10 +49,14 @@ pub(super) fn of_run(
     let results = of_workloads(scenario, custom_workloads, evidence).into_iter().chain(evidence.results.clone());
     results.chain(of_marks(scenario, marks, evidence)).for_each(|result| all.set(result));
 
-    if scenario.expect.converges_within.is_some() {
-        let check = checks.iter().find(|check| check.id == "converges" && check.outcome != CheckOutcome::Vacuous);
-        let result = check.map(|check| Requirement::of_check(Limit, check));
-        result.into_iter().for_each(|result| all.set(Requirement { name: CONVERGES_WITHIN.to_owned(), ..result }));
+    // A missed deadline has the reason of its check, so that a report states it once.
+    let missed = evidence.results.iter().filter(|result| result.violation().is_some());
+    let mut deadlines = Vec::from_iter(missed.map(|result| (result.name.as_str(), "expected-by")));
+    deadlines.extend(scenario.expect.converges_within.map(|_| (CONVERGES_WITHIN, "converges")));
+    for (name, id) in deadlines {
+        if let Some(check) = checks.iter().find(|check| check.id == id && check.outcome != CheckOutcome::Vacuous) {
+            all.set(Requirement { name: name.to_owned(), ..Requirement::of_check(Limit, check) });
+        }
     }
     all
 }

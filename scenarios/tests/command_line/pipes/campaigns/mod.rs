@@ -203,11 +203,11 @@ fn one_run_of_each_failure_is_shrunk_and_reaches_the_merge() {
 }
 
 #[test]
-fn a_result_that_cannot_be_written_is_printed_and_gives_the_exit_code_of_a_failed_machine() {
+fn no_run_starts_if_the_default_folder_cannot_be_written() {
     let folder = Folder::new();
     folder.write("target", "This file takes the place of the default folder.");
     for command in ["run good.toml", "explore good.toml --runs 1"] {
         let [stdout, stderr] = folder.printed(command, 75);
-        assert!(stdout.contains("PASS") && stderr.contains("trial: cannot write target/trial/"), "{stdout}{stderr}");
+        assert!(stdout.is_empty() && stderr.contains("trial: cannot write target/trial"), "{stdout}{stderr}");
     }
 }
