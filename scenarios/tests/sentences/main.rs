@@ -121,7 +121,8 @@ fn check_election(report: &RunReport, line: &str) -> bool {
 fn check_answer(report: &RunReport, line: &str) -> bool {
     let Some((before, _)) = line.split_once(" records were acknowledged, and none was lost") else { return false };
     let claimed: u64 = before.rsplit(' ').next().unwrap().replace(',', "").parse().expect("a number");
-    let sends = report.timeline.history.ops.iter().filter(|op| matches!(op.kind, OpKind::Send(_)));
+    let reports::Timeline { context, history, .. } = &report.timeline;
+    let sends = history.ops.iter().filter(|op| matches!(op.kind, OpKind::Send(_)) && !context.is_probe(op.session));
     assert_eq!(claimed, sends.filter(|op| op.outcome == Outcome::Ok).count() as u64, "{line}");
     true
 }
