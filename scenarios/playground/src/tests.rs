@@ -161,7 +161,12 @@ fn preventing_a_loss_needs_a_safe_setting_and_the_same_faults() {
 fn the_challenge_in_a_released_link_still_runs() {
     let link: Value =
         serde_json::from_str(include_str!("../../tests/stored/releases/8a84836/playground-link.json")).unwrap();
-    let request = json!({ "scenario": link["scenario"], "challenge": link["challenge"], "edit": set("acks", "1") });
+    let request = json!({
+        "scenario": link["scenario"],
+        "is_from_link": true,
+        "challenge": link["challenge"],
+        "edit": set("acks", "1"),
+    });
     assert_eq!(answer(&request.to_string()).unwrap()["result"], "No acknowledged record was lost.");
 }
 
@@ -169,7 +174,12 @@ fn the_challenge_in_a_released_link_still_runs() {
 fn a_released_link_to_the_second_part_of_a_challenge_is_still_solved() {
     let link = include_str!("../../tests/stored/releases/18879126/playground-link.json");
     let link: Value = serde_json::from_str(link).unwrap();
-    let request = json!({ "scenario": link["scenario"], "challenge": link["challenge"], "prevent": link["prevent"] });
+    let request = json!({
+        "scenario": link["scenario"],
+        "is_from_link": true,
+        "challenge": link["challenge"],
+        "prevent": link["prevent"],
+    });
 
     let answered = answer(&request.to_string()).unwrap();
     assert_eq!([&answered["prevent"], &answered["is_solved"]], [true, true]);
