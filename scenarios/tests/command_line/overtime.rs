@@ -67,7 +67,7 @@ fn a_slow_client_passes_and_a_later_fault_does_not_excuse_a_stuck_one() {
 fn fail_fast_ends_a_run_after_its_first_violation() {
     let user = User::new();
     let text = scenarios::file::find("dense-unclean-election").unwrap().text.replace("13s", "300s");
-    user.write("a.toml", &format!("expect.allowed = 'none'\n{text}"));
+    user.write("a.toml", &text.replace(r#"allowed = "counted""#, r#"allowed = "none""#));
     let report = user.json(RUN);
     assert!(report["verdict"] == "violation" && report["simulated_ms"].as_u64().unwrap() < 30_000, "{report}");
 }

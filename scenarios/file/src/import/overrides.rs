@@ -438,7 +438,9 @@ mod tests {
             (1, &[laptop], Some("min.insync.replicas=3"), (3, "3", 3)),
             (1, &[laptop], Some("replication.factor=1"), (1, "1", 1)),
         ] {
-            let mut scenario: Scenario = "name = 't'\ncluster.brokers = 1\ntopic = [{ name = 'a' }]".parse().unwrap();
+            let mut scenario: Scenario = "name = 't'\ntopic = [{ name = 'a' }]".parse().unwrap();
+            scenario.cluster.brokers = 1;
+            scenario.topics[0].replication_factor = 1;
             let mut overrides = Overrides::for_hunt(laptops);
             set.iter().for_each(|assignment| overrides.set(assignment).unwrap());
             if !files.is_empty() {
