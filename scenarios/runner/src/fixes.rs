@@ -95,7 +95,10 @@ impl Case<'_> {
 
         Some(match cure {
             Cure::CleanElections | Cure::Flush => cure.text().to_owned(),
-            Cure::MinIsr if cluster.eligible_leaders => format!("min.insync.replicas={}", rules().min_isr + 1),
+            // Even without eligible leaders, a minimum of 2 keeps a leader from acknowledging records alone.
+            Cure::MinIsr if cluster.eligible_leaders || rules().min_isr == 1 => {
+                format!("min.insync.replicas={}", rules().min_isr + 1)
+            }
             Cure::ProducerExpiration if number("producer.id.expiration.ms", DAY_MS) < long => {
                 format!("producer.id.expiration.ms={long}")
             }

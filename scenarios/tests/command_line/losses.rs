@@ -16,7 +16,7 @@ fn with_expectation(lines: &str) -> User {
 fn a_loss_that_the_settings_cause_fails_with_kafkas_rule_and_the_cure() {
     let user = User::new();
     user.write("server.properties", "node.id=1\ndefault.replication.factor=3");
-    let phrases = ["acknowledged records are gone", "Fix flush.messages=1", "Kafka documents this"];
+    let phrases = ["acknowledged records are gone", "a higher min.insync.replicas", "Kafka documents this"];
     user.sees("run leader-alone --seed 42 --config server.properties", 10, &phrases);
 
     let explore = "explore leader-alone --runs 9 --fail-fast --no-shrink --config server.properties --format junit";
