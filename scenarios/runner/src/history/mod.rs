@@ -50,7 +50,7 @@ struct Inner {
     acked: u64,
     read: u64,
     work: LeanMap<usize, Work>,
-    has_probes: bool,
+    first_probe: Option<ValueId>,
     /// The newest id of each topic that clients got metadata of.
     topics: LeanMap<TopicName, TopicId>,
 }
@@ -169,6 +169,9 @@ impl Recorder {
         kind: OpKind,
     ) -> OpId {
         self.with(|inner| {
+            if matches!(kind, OpKind::Poll(_) | OpKind::Assign(_)) {
+                self.count(inner, |work| work.responses += 1);
+            }
             let ops = &mut inner.history.ops;
             if ops.is_empty() {
                 ops.reserve(RESERVED_OPS);
@@ -185,12 +188,15 @@ impl Recorder {
             let op = &mut inner.history.ops[usize::try_from(op.0).expect("ours")];
             op.returned = Some(at);
             op.outcome = outcome;
+            let mut value = None;
             if let OpKind::Send(send) = &mut op.kind {
+                value = Some(send.value);
                 (send.offset, send.error) = (offset, error);
             }
             if outcome == Outcome::Ok {
                 inner.acked += 1;
-                self.count(inner, |work| work.acknowledged += 1);
+                let is_own = !inner.may_be_probe(value);
+                self.count(inner, |work| work.acknowledged += u64::from(is_own));
             }
         });
     }
@@ -230,21 +236,20 @@ impl Recorder {
 
     /// Counts the records that a member of a share group got. The history has no operation for them.
     pub(crate) fn acquired(&self, records: usize) {
-        self.with(|inner| self.count_read(inner, records));
+        self.with(|inner| self.count_read(inner, std::iter::repeat_n(None, records)));
+        self.count_response();
     }
 
-    fn count_read(&self, inner: &mut Inner, records: usize) {
-        inner.read += records as u64;
-        self.count(inner, |work| {
-            work.read += records as u64;
-            work.responses += 1;
-        });
+    fn count_read(&self, inner: &mut Inner, values: impl ExactSizeIterator<Item = Option<ValueId>>) {
+        inner.read += values.len() as u64;
+        let own = values.filter(|value| !inner.may_be_probe(*value)).count();
+        self.count(inner, |work| work.read += own as u64);
     }
 
     /// Records the result of a poll. Of equal polls without records, the history has the first and the last one of each second.
     pub fn polled(&self, session: SessionId, invoked: SimTime, returned: SimTime, poll: Poll) {
         let is_kept = self.with(|inner| {
-            self.count_read(inner, poll.records.len());
+            self.count_read(inner, poll.records.iter().map(|read| read.value));
             inner.repeated.is_new(inner.history.ops.len(), session, [invoked, returned], &poll)
         });
         if is_kept {
@@ -273,7 +278,6 @@ impl Recorder {
             if let OpKind::Topic(request) = &mut op.kind {
                 request.error = answer.err().map(|error| error.code.name().to_owned());
             }
-            self.count(inner, |work| work.responses += u64::from(answer.is_ok()));
         });
     }
 

@@ -1,13 +1,14 @@
 //! Counts what the clients of each workload get done.
 
 use super::{Inner, Recorder};
+use checker::ValueId;
 
-/// What the clients of a workload got done before the runner's first probe.
+/// What the clients of a workload got done, apart from reading and copying the runner's probes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Work {
     pub(crate) acknowledged: u64,
     pub(crate) read: u64,
-    /// The responses to fetches, queries and administrative requests.
+    /// The responses to requests, apart from those for metadata. The number is only a lower bound.
     pub(crate) responses: u64,
 }
 
@@ -17,12 +18,11 @@ impl Recorder {
         Recorder { workload: Some(index), ..self.clone() }
     }
 
-    /// Ends the counting, because consumers also read the probes that follow.
+    /// Marks all later values as probes, or as copies of them.
     pub(crate) fn begin_probes(&self) {
-        self.with(|inner| inner.has_probes = true);
+        self.with(|inner| inner.first_probe = Some(ValueId(inner.values + 1)));
     }
 
-    /// Counts a response to a request that the history has no operation for.
     pub(crate) fn count_response(&self) {
         self.with(|inner| self.count(inner, |work| work.responses += 1));
     }
@@ -32,10 +32,15 @@ impl Recorder {
     }
 
     pub(super) fn count(&self, inner: &mut Inner, add: impl FnOnce(&mut Work)) {
-        if !inner.has_probes
-            && let Some(index) = self.workload
-        {
+        if let Some(index) = self.workload {
             add(inner.work.entry(index).or_default());
         }
+    }
+}
+
+impl Inner {
+    /// Once the probes have begun, a record without a known value may be a probe too.
+    pub(super) fn may_be_probe(&self, value: Option<ValueId>) -> bool {
+        self.first_probe.is_some_and(|first| value.is_none_or(|value| value >= first))
     }
 }

@@ -95,6 +95,9 @@ impl Scene {
         client.on_exchange(move |exchange| {
             let now = scene.now();
             let began = consumers::consume::at_earliest(now, exchange.took);
+            if exchange.response.is_some() {
+                scene.recorder.count_response();
+            }
             // The callers send requests that must be refused.
             if client_id != request_client::CLIENT_ID {
                 scene.shared.count_refusals(now, exchange.response);
