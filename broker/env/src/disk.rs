@@ -10,7 +10,7 @@ use std::sync::Arc;
 ///
 /// Durability follows POSIX: written bytes are durable once [`File::sync_data`] has returned, and a created, renamed or
 /// removed name once [`Disk::sync_dir`] of its directory has returned. Before that, they survive a process crash, but
-/// not a power loss.
+/// not a power loss. Only the user of the process can read new files and directories.
 pub trait Disk: Send + Sync {
     /// Opens a file. Errors: `NotFound`, `AlreadyExists` (for `CreateNew`), `StorageFull`, other I/O errors.
     fn open(&self, path: &Path, mode: OpenMode) -> Completion<Arc<dyn File>>;
@@ -91,10 +91,6 @@ pub trait File: Send + Sync {
     /// Those of `read`, and of opening the file again.
     fn lend(&self, read: &mut dyn FnMut(&dyn Any) -> std::io::Result<usize>) -> std::io::Result<usize> {
         read(self.as_any())
-    }
-    /// Keeps other users of the machine from reading the file. Does nothing where there are none.
-    fn make_private(&self) -> Completion<()> {
-        Completion::ready(Ok(()))
     }
     /// Lets the implementation that created the file recover its own type.
     fn as_any(&self) -> &dyn Any;

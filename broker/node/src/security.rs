@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::early_logins::EarlyLogins;
 use crate::listeners::Listeners;
-use crate::storage::{StorageError, read_whole, write_private};
+use crate::storage::{StorageError, read_whole, write_whole};
 use base64::prelude::{BASE64_STANDARD as BASE64, Engine};
 use broker_core::metadata::SecurityImage;
 use broker_core::quota::{Meters, Quota, USER};
@@ -117,7 +117,7 @@ pub(crate) async fn store_credentials(env: &SharedEnv, config: &Config) -> Resul
         BASE64.encode_string(bytes, &mut text);
         text.push('\n');
     }
-    write_private(env.disk(), &config.metadata_log_dir.join(CREDENTIALS_FILE), text.into()).await
+    write_whole(env.disk(), &config.metadata_log_dir.join(CREDENTIALS_FILE), text.into()).await
 }
 
 pub(crate) async fn load_credentials(

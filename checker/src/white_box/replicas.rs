@@ -98,6 +98,8 @@ impl WhiteBox {
             }
             Observation::ReplicaOffline(fact) => partitions.get(fact.partition).node_down(node, at),
             Observation::ReplicaDamaged(fact) => {
+                // A read can find the damage while the replica runs.
+                partitions.get(fact.partition).node_down(node, at);
                 self.eligible.node_started(node, false);
                 self.reassignments.allow_removal(fact.partition, node);
                 if self.with_dropped_directory.contains(&node) && partitions.get(fact.partition).may_lack_log(node) {

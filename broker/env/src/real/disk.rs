@@ -6,7 +6,7 @@ use bytes::Bytes;
 use std::any::Any;
 use std::fs;
 use std::io::{self, IoSlice, Seek, SeekFrom, Write};
-use std::os::unix::fs::{FileExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::runtime::Handle;
@@ -29,7 +29,7 @@ impl LocalDisk {
 
     fn open_now(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let mut options = fs::OpenOptions::new();
-        options.read(true);
+        options.read(true).mode(0o600);
         match mode {
             OpenMode::Read => {}
             OpenMode::Write => {
@@ -53,7 +53,7 @@ impl Disk for LocalDisk {
     }
 
     fn create_dir_all(&self, path: &Path) -> Completion<()> {
-        Completion::ready(fs::create_dir_all(path))
+        Completion::ready(fs::DirBuilder::new().recursive(true).mode(0o700).create(path))
     }
 
     fn list(&self, path: &Path) -> Completion<Vec<DirEntry>> {
@@ -177,10 +177,6 @@ impl File for LocalFile {
     fn sync_data(&self) -> Completion<()> {
         let file = self.file.clone();
         on_blocking_thread(&self.handle, move || file.sync_data())
-    }
-
-    fn make_private(&self) -> Completion<()> {
-        Completion::ready(self.file.set_permissions(fs::Permissions::from_mode(0o600)))
     }
 
     fn as_any(&self) -> &dyn Any {

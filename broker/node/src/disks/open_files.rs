@@ -247,10 +247,6 @@ impl File for BudgetedFile {
         self.0.file().now().unwrap_or_else(|_| Err(io::ErrorKind::Unsupported.into()))?.lend(read)
     }
 
-    fn make_private(&self) -> Completion<()> {
-        self.with(|file| file.make_private())
-    }
-
     fn as_any(&self) -> &dyn Any {
         self
     }

@@ -180,10 +180,6 @@ impl File for WatchedFile {
         self.directory.ended(Kind::Read, self.file.lend(read))
     }
 
-    fn make_private(&self) -> Completion<()> {
-        self.file.make_private()
-    }
-
     fn as_any(&self) -> &dyn Any {
         self
     }

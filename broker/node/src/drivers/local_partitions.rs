@@ -7,8 +7,8 @@
 //!    passed them.
 //! 4. When the leadership ends or its epoch changes, drop the state.
 
-use crate::mailbox::replicas::{Fetch, FetchAnswer, FetchPartition, Produce, ReplicaMessage, ask};
-use crate::storage::{FileSlice, read_slices};
+use crate::mailbox::replicas::{Fetch, FetchAnswer, FetchPartition, Produce, ReplicaMessage, ask, read_failed};
+use crate::storage::{FileSlice, Read, read_slices};
 use broker_core::partition::{Acks, AppendOrigin, Leadership, OffsetRequest, TransactionalWrite};
 use broker_core::share::leader::{LogBatch, LogRead};
 use broker_env::watch;
@@ -96,14 +96,14 @@ impl LocalPartitions {
         max_bytes: usize,
     ) -> Result<Vec<RecordBatch>, ErrorCode> {
         let answer = self.find(LogRead { partition, epoch, from, max_bytes, read_committed: false }).await?;
-        let slices = answer.data.found().await.map_err(|error| error.code())?;
+        let slices = self.slices(partition, answer.data).await?;
         split_fetched_batches(bytes_of(&slices).await?).map_err(|error| error.code())
     }
 
     /// Reads for a share group, also from the object store. The bytes can end with a part of a batch, which is not listed.
     pub(crate) async fn read_shared(&self, read: LogRead) -> Result<(Vec<LogBatch>, Bytes), ErrorCode> {
         let answer = self.find(read).await?;
-        let slices = answer.data.found().await.map_err(|error| error.code())?;
+        let slices = self.slices(answer.partition, answer.data).await?;
         let (bytes, aborted) = match (answer.remote, answer.aborted) {
             (Some(remote), _) => (remote.bytes, remote.aborted),
             (None, Some(search)) => {
@@ -142,6 +142,14 @@ impl LocalPartitions {
             |reply| ReplicaMessage::Offsets { requests: vec![(partition, request)], timeout: Duration::ZERO, reply };
         let answer = ask(&self.replicas, message).await?.pop().ok_or(ErrorCode::UnknownServerError)?;
         Ok(answer?.map(|found| found.offset))
+    }
+
+    async fn slices(&self, partition: TopicIdPartition, read: Read) -> Result<Vec<FileSlice>, ErrorCode> {
+        let origin = read.origin();
+        match read.found().await {
+            Ok(slices) => Ok(slices),
+            Err(error) => Err(read_failed(&self.replicas, partition, origin, error).await),
+        }
     }
 
     async fn find(

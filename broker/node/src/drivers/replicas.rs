@@ -6,6 +6,7 @@
 
 mod cleaner;
 mod cleanup;
+mod damage;
 mod directories;
 mod fetches;
 mod files;
@@ -275,6 +276,9 @@ impl Replicas {
             ReplicaMessage::Fetch { fetch, reply, hold } => {
                 self.begin_fetch(fetch, reply);
                 return hold;
+            }
+            ReplicaMessage::Damaged { partition, origin, error, reply } => {
+                let _ = reply.send(self.read_found_damage(partition, &origin, &error));
             }
             ReplicaMessage::Offsets { requests, timeout, reply } => self.find_offsets(requests, timeout, reply),
             ReplicaMessage::Verify { partition, producer, reply } => {

@@ -38,6 +38,13 @@ pub(crate) enum ReplicaMessage {
         /// Held until the fetch is answered or waits for records; `None` for a request from inside the broker.
         hold: Option<Hold>,
     },
+    /// A read has found a damaged batch. The reply is the error for its reader.
+    Damaged {
+        partition: TopicIdPartition,
+        origin: storage::ReadOrigin,
+        error: Box<storage::StorageError>,
+        reply: oneshot::Sender<ErrorCode>,
+    },
     /// ListOffsets, OffsetForLeaderEpoch and DeleteRecords. The reply has one answer for each partition, in order.
     Offsets {
         requests: Vec<(TopicIdPartition, OffsetRequest)>,
@@ -109,6 +116,18 @@ pub(crate) async fn ask<T>(
     let (reply, answer) = oneshot::channel();
     replicas.send(message(reply)).await.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
     answer.await.map_err(|_| ErrorCode::NotLeaderOrFollower)
+}
+
+/// Returns the error code for a read that has failed. If it has found damage, the replica learns of that first.
+pub(crate) async fn read_failed(
+    replicas: &mpsc::Sender<ReplicaMessage>,
+    partition: TopicIdPartition,
+    origin: Option<storage::ReadOrigin>,
+    error: storage::StorageError,
+) -> ErrorCode {
+    let (Some(origin), storage::StorageError::Corrupt { .. }) = (origin, &error) else { return error.code() };
+    let message = |reply| ReplicaMessage::Damaged { partition, origin, error: Box::new(error), reply };
+    ask(replicas, message).await.unwrap_or_else(|code| code)
 }
 
 /// Batches to append, at most one for each partition.

@@ -2,7 +2,7 @@
 
 use super::{Context, Reply, ReplyPart, ask_replicas, max_wait, resolve, throttle_time};
 use crate::admission::Hold;
-use crate::mailbox::replicas::{Fetch, FetchAnswer, FetchPartition, ReplicaMessage};
+use crate::mailbox::replicas::{Fetch, FetchAnswer, FetchPartition, ReplicaMessage, read_failed};
 use crate::node::Node;
 use crate::storage::{FileSlice, Space};
 use broker_core::authorizer::{Operation, Resource};
@@ -318,6 +318,7 @@ async fn to_wire(
                     Some(fetched::Records { size: records.bytes.len(), slot: RecordSlot::Memory(records.bytes) });
                 return wire;
             }
+            let origin = answer.data.origin();
             match answer.data.found_within(space).await {
                 Ok(slices) => {
                     if let Some(search) = answer.aborted {
@@ -338,7 +339,11 @@ async fn to_wire(
                     }
                     wire.records = Some(fetched::Records { size, slot: RecordSlot::Files(slices) });
                 }
-                Err(error) => return FetchedPartition::failed(index, error.code()),
+                Err(error) => {
+                    let replicas = node.replicas.as_ref().expect("they have answered this fetch");
+                    let code = Box::pin(read_failed(replicas, partition, origin, error)).await;
+                    return FetchedPartition::failed(index, code);
+                }
             }
         }
         Ok(Read::Diverging { epoch, end_offset, ends, log_start }) => {

@@ -20,6 +20,7 @@ pub(super) enum ScanError {
     Bad(BatchError),
 }
 
+#[derive(Clone)]
 pub(super) struct BatchScan {
     file: Arc<dyn File>,
     position: u64,
@@ -57,7 +58,7 @@ impl BatchScan {
             return Err(ScanError::Bad(BatchError::Truncated { need: header.size(), have }));
         }
         if crc {
-            self.check_crc(&header).await?;
+            self.check_crc(self.position, &header).await?;
         }
         self.position += size;
         Ok(Some(header))
@@ -75,10 +76,11 @@ impl BatchScan {
         Ok(Some((header, batch.summary())))
     }
 
-    async fn check_crc(&mut self, header: &BatchHeader) -> Result<(), ScanError> {
+    /// Checks the CRC of the batch at `position`.
+    pub(super) async fn check_crc(&mut self, position: u64, header: &BatchHeader) -> Result<(), ScanError> {
         let mut digest = crc_fast::Digest::new(crc_fast::CrcAlgorithm::Crc32Iscsi);
-        let end = self.position + header.size() as u64;
-        let mut from = self.position + CRC_FROM;
+        let end = position + header.size() as u64;
+        let mut from = position + CRC_FROM;
         while from < end {
             let len = usize::try_from(end - from).unwrap_or(WINDOW).min(WINDOW);
             let bytes = self.at(from, len).await?;

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use thiserror::Error;
 
-/// All but [`StorageError::OutOfRange`] take the log directory offline.
+/// A failed operation takes its log directory offline, and a damaged log takes its replica offline.
 #[derive(Debug, Error)]
 pub enum StorageError {
     #[error("{path}: cannot {doing}: {source}")]

@@ -13,9 +13,10 @@ use super::checksums::{Checksums, Finished, Listing};
 use super::error::{Doing, StorageError};
 pub use super::log_config::LogConfig;
 use super::offset_index::relative;
-use super::read::{ColdRead, Limits, Place, Read, Scan, TimeSearch, files_of, find, slices};
+use super::read::{ColdRead, Limits, Place, Read, ReadOrigin, Scan, TimeSearch, files_of, find, slices};
 use super::segment::CopiedFiles;
 use super::segment::{LogBatch, Segment, SegmentView};
+use super::verify::RecentWrites;
 use broker_env::{File, SharedEnv};
 use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, Offset};
@@ -112,6 +113,7 @@ pub struct Log {
     recovery_point: Offset,
     /// The latest batches.
     tail: VecDeque<TailBatch>,
+    recent: RecentWrites,
     /// The number of truncations. A flush that began before one does not cover later writes.
     truncations: u64,
     /// The number of created and removed files, and how many of these changes were synced.
@@ -152,6 +154,7 @@ impl Log {
             end: Offset::ZERO,
             recovery_point: opening.recovery_point,
             tail: VecDeque::new(),
+            recent: RecentWrites::default(),
             truncations: 0,
             names: 1,
             names_synced: 0,
@@ -298,6 +301,7 @@ impl Log {
             bytes.extend(parts.iter_mut().filter(|part| !part.is_empty()).map(std::mem::take));
             aborts |= aborted.is_some();
         }
+        self.recent.add(self.end, self.env.mono());
         let interval = self.config.index_interval_bytes;
         if aborts {
             Box::pin(self.open_aborted(self.segments.len() - 1)).await?;
@@ -412,7 +416,8 @@ impl Log {
         let limits = Limits { from, up_to, max_bytes, min_one };
         let start = self.place(from);
         let bound = if up_to == self.end { Some(self.end_place()) } else { self.place(up_to) };
-        if let (Some(start), Some(bound)) = (start, bound) {
+        let is_recent = self.recent.cover(from, self.env.mono());
+        if is_recent && let (Some(start), Some(bound)) = (start, bound) {
             let files = self.segments.iter().map(|segment| (&segment.file, segment.size));
             return Ok(Read::Ready(slices(files, start, bound, limits)));
         }
@@ -428,9 +433,18 @@ impl Log {
             _ => Some(Place { segment: last, position: segments[last].size, size: 0 }),
         };
         Ok(match (start.map(shift), bound) {
-            (Some(start), Some(bound)) => Read::Ready(slices(files_of(&segments), start, bound, limits)),
-            (start, bound) => Read::Search(ColdRead { segments, start, bound, limits }),
+            (Some(start), Some(bound)) if is_recent => Read::Ready(slices(files_of(&segments), start, bound, limits)),
+            (start, bound) => {
+                let end = self.segments.get(first + segments.len()).map_or(self.end, |next| next.base);
+                Read::Search(ColdRead { segments, start, bound, limits, end, is_recent, truncations: self.truncations })
+            }
         })
+    }
+
+    /// Whether the log still has the bytes that a read has seen.
+    pub(crate) fn is_unchanged_since(&self, origin: &ReadOrigin) -> bool {
+        origin.truncations == self.truncations
+            && self.segments.iter().any(|segment| Arc::ptr_eq(&segment.file, &origin.file))
     }
 
     /// Reads the headers from the batch that contains `from` to the current end.

@@ -4,6 +4,7 @@ use super::batch_scan::BatchScan;
 use super::error::{Doing, StorageError};
 use super::offset_index::absolute;
 use super::segment::{SegmentView, scan_error};
+use super::verify::Verification;
 use broker_env::File;
 use broker_types::{BatchSummary, LeaderEpoch, Offset};
 use broker_wire::record_batch::{BatchHeader, RecordBatch, TimestampType};
@@ -36,7 +37,30 @@ pub enum Read {
     Search(ColdRead),
 }
 
+/// Identifies the state of a log that a read has seen. See [`super::Log::is_unchanged_since`].
+#[derive(Clone)]
+pub(crate) struct ReadOrigin {
+    pub(super) file: Arc<dyn File>,
+    pub(super) truncations: u64,
+}
+
 impl Read {
+    /// `None` for a read that cannot find damage.
+    pub(crate) fn origin(&self) -> Option<ReadOrigin> {
+        let Read::Search(search) = self else { return None };
+        Some(ReadOrigin { file: search.segments[0].file.clone(), truncations: search.truncations })
+    }
+
+    /// The size of the records, if it is known without the disk.
+    pub(crate) fn size(&self) -> Option<usize> {
+        match self {
+            Read::Ready(slices) => Some(size_of_slices(slices)),
+            Read::Search(ColdRead { segments, start, bound, limits, .. }) => {
+                Some(size_of_slices(&slices(files_of(segments), (*start)?, (*bound)?, *limits)))
+            }
+        }
+    }
+
     pub async fn found(self) -> Result<Vec<FileSlice>, StorageError> {
         match self {
             Read::Ready(slices) => Ok(slices),
@@ -57,13 +81,16 @@ impl Read {
                 Box::pin(search.run()).await?
             }
         };
-        let size: usize = slices.iter().map(|slice| slice.len).sum();
-        if !space.take(size) {
+        if !space.take(size_of_slices(&slices)) {
             // A part of it could end inside the first batch, which would be useless. The next request begins with this log.
             slices.clear();
         }
         Ok(slices)
     }
+}
+
+fn size_of_slices(slices: &[FileSlice]) -> usize {
+    slices.iter().map(|slice| slice.len).sum()
 }
 
 /// The space for records that a response has left.
@@ -115,8 +142,8 @@ pub(super) struct Place {
     pub(super) size: u64,
 }
 
-/// A read that needs indexes and headers from disk. It runs while the log accepts appends. If the log is truncated meanwhile, it
-/// finds the old batches or fails.
+/// A read that must search or verify batches on the disk. It runs while the log accepts appends. If the log is
+/// truncated meanwhile, it finds the old batches or fails.
 pub struct ColdRead {
     /// The segment that contains `from`, and as many later ones as the read can reach.
     pub(super) segments: Vec<SegmentView>,
@@ -125,15 +152,25 @@ pub struct ColdRead {
     /// The first batch not to read, if its position is known.
     pub(super) bound: Option<Place>,
     pub(super) limits: Limits,
+    /// The offset at which the last of `segments` ends.
+    pub(super) end: Offset,
+    /// Whether this process has just written the batches, so that they need no verification.
+    pub(super) is_recent: bool,
+    /// The number of truncations of the log when the read began.
+    pub(super) truncations: u64,
 }
 
 impl ColdRead {
+    /// Returns the batches before the first damaged one.
+    ///
+    /// # Errors
+    /// `Corrupt` if the first batch is damaged.
     pub async fn run(self) -> Result<Vec<FileSlice>, StorageError> {
         let start = match self.start {
             Some(place) => Some(place),
             None => find(&self.segments, self.limits.from).await?.map(|(place, _)| place),
         };
-        let Some(start) = start else { return Ok(Vec::new()) };
+        let start = start.unwrap_or_else(|| end_of(&self.segments));
         let bound = match self.bound {
             Some(place) => place,
             None => match find(&self.segments, self.limits.up_to).await? {
@@ -141,7 +178,17 @@ impl ColdRead {
                 None => end_of(&self.segments),
             },
         };
-        Ok(slices(files_of(&self.segments), start, bound, self.limits))
+        let found = slices(files_of(&self.segments), start, bound, self.limits);
+        let has_no_room = found.is_empty() && start.size > self.limits.max_bytes as u64;
+        if self.is_recent || has_no_room {
+            return Ok(found);
+        }
+
+        let bytes = size_of_slices(&found) as u64;
+        let verification =
+            Verification { segments: &self.segments, end: self.end, from: self.limits.from, start, bytes };
+        let max_bytes = usize::try_from(verification.intact_bytes().await?).expect("not more than was found");
+        Ok(slices(files_of(&self.segments), start, bound, Limits { max_bytes, min_one: false, ..self.limits }))
     }
 }
 

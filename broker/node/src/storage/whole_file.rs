@@ -31,14 +31,6 @@ pub(crate) async fn write_whole(disk: &dyn Disk, path: &Path, bytes: Bytes) -> R
     disk.sync_dir(dir).await.doing("sync", dir)
 }
 
-/// The same for a file that only its owner may read.
-pub(crate) async fn write_private(disk: &dyn Disk, path: &Path, bytes: Bytes) -> Result<(), StorageError> {
-    let beside = with_suffix(path, TEMPORARY);
-    let file = disk.open(&beside, OpenMode::Create).await.doing("create", &beside)?;
-    file.make_private().await.doing("protect", &beside)?;
-    write_whole(disk, path, bytes).await
-}
-
 /// Replaces the contents of a file that may be lost or torn.
 pub(crate) async fn write_unsynced(disk: &dyn Disk, path: &Path, bytes: Bytes) -> Result<(), StorageError> {
     let file = disk.open(path, OpenMode::Create).await.doing("create", path)?;

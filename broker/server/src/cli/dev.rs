@@ -3,7 +3,7 @@
 //! Each node runs as with `broker start`, with its own directory and sockets. They share the process and its threads.
 
 use super::life::{Either, Signals, either, exit_on_panic};
-use super::{DevArgs, Format, directory, env, log, print_line, properties, random_uuid, runtime, scram};
+use super::{DevArgs, Format, directory, env, log, print_line, privacy, properties, random_uuid, runtime, scram};
 use anyhow::{Context, bail};
 use broker_env::SharedEnv;
 use broker_node::{Broker, Config};
@@ -79,6 +79,7 @@ pub(super) fn run(args: &DevArgs, wanted_id: Option<&str>) -> anyhow::Result<Exi
         let mut nodes = Vec::new();
         for (config, env) in configs.into_iter().zip(envs) {
             let env: SharedEnv = Arc::new(log::NodeEnv::new(env, config.node_id));
+            config.directories().iter().for_each(|dir| privacy::protect(dir));
             broker_node::format(&env, &config, &cluster_id).await?;
             let node = config.node_id;
             let started = Broker::start(env, Arc::new(broker_types::Silent), config).await;
@@ -188,7 +189,8 @@ async fn execute(
 ) -> anyhow::Result<ExitCode> {
     let mut process = tokio::process::Command::new(&command[0]);
     process.args(&command[1..]).env("KAFKA_BOOTSTRAP_SERVERS", servers).envs(files).kill_on_drop(true);
-    let status = process.status().await.with_context(|| format!("cannot run {}", command[0].display()))?;
+    let child = privacy::with_inherited_umask(|| process.spawn());
+    let status = child.with_context(|| format!("cannot run {}", command[0].display()))?.wait().await?;
     Ok(status.code().and_then(|code| u8::try_from(code).ok()).map_or(ExitCode::FAILURE, ExitCode::from))
 }
 

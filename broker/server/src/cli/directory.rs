@@ -24,6 +24,7 @@ pub(super) fn take(config: &Config) -> anyhow::Result<Vec<Lock>> {
     if let Some(dir) = dirs.iter().find(|dir| !is_formatted(dir)) {
         bail!("{} is not formatted; run `broker format` first", dir.display());
     }
+    dirs.iter().for_each(|dir| super::privacy::protect(dir));
     dirs.iter().map(|dir| lock(dir)).collect()
 }
 

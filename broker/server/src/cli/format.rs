@@ -46,6 +46,7 @@ pub(super) fn format_new_directories(mut config: Config, cluster_id: &str, voter
     }
     let runtime = runtime()?;
     let fresh: Vec<_> = config.directories().into_iter().filter(|dir| !directory::is_formatted(dir)).collect();
+    config.directories().iter().for_each(|dir| super::privacy::protect(dir));
     runtime.block_on(broker_node::format(&env(&runtime), &config, cluster_id))?;
     for dir in fresh {
         print_line(format!("formatted {} for node {} of cluster {cluster_id}", dir.display(), config.node_id))?;

@@ -8,6 +8,7 @@ mod life;
 mod log;
 mod metrics;
 mod open_files;
+mod privacy;
 mod properties;
 mod scram;
 mod start;
@@ -212,6 +213,7 @@ fn print_line(line: impl std::fmt::Display) -> anyhow::Result<()> {
 /// # Errors
 /// Describes in one sentence what is wrong and what to do.
 pub(crate) fn run(cli: Cli) -> anyhow::Result<ExitCode> {
+    privacy::restrict_umask();
     match cli.command {
         Command::RandomUuid => {
             let runtime = runtime()?;

@@ -71,6 +71,7 @@ async fn open(config: &TieringConfig) -> anyhow::Result<Arc<dyn ObjectStore>> {
         (Some(Some(("file", folder))), None) | (None, Some(folder)) => {
             // A missing folder is not created, because it may be a share that is not mounted.
             ensure!(std::path::Path::new(folder).is_dir(), "the folder `{folder}` for tiered storage does not exist");
+            super::privacy::protect(folder.as_ref());
             Ok(Arc::new(LocalFileSystem::new_with_prefix(folder)?.with_fsync(true)))
         }
         (Some(Some(("s3", place))), None) => s3::open(config, place).await,

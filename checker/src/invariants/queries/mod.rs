@@ -48,7 +48,7 @@ impl Queries {
             Observation::BrokerShuttingDown(fact) => return sets.stop_replicas(at, |of, _| of == fact.broker),
             Observation::LogDirFailed(_) => return self.node_stopping(at, node, sets),
             Observation::TopicDeleted(fact) => return sets.stop_replicas(at, |_, of| of.topic == fact.topic),
-            Observation::ReplicaRemoved(_) | Observation::ReplicaOffline(_) => {
+            Observation::ReplicaRemoved(_) | Observation::ReplicaOffline(_) | Observation::ReplicaDamaged(_) => {
                 return sets.stop_replicas(at, |of, id| (of, Some(id)) == (node, fact.partition()));
             }
             Observation::Acknowledged(_) | Observation::ReplicaPlaced(_) => None,

@@ -97,6 +97,7 @@ impl Recovery {
             Observation::BecameFollower(fact) => (fact.partition, Some((false, fact.leader_epoch))),
             Observation::ReplicaRemoved(fact) => (fact.partition, None),
             Observation::ReplicaOffline(fact) => (fact.partition, None),
+            Observation::ReplicaDamaged(fact) => (fact.partition, None),
             _ => return None,
         };
 

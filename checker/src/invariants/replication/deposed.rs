@@ -81,6 +81,7 @@ impl Deposed {
             Observation::BecameFollower(fact) => self.changed_role(node, fact.partition),
             Observation::ReplicaRemoved(fact) => self.changed_role(node, fact.partition),
             Observation::ReplicaOffline(fact) => self.changed_role(node, fact.partition),
+            Observation::ReplicaDamaged(fact) => self.changed_role(node, fact.partition),
             Observation::TopicDeleted(fact) => {
                 self.brokers.values_mut().for_each(|all| all.retain(|id, _| id.topic != fact.topic));
             }

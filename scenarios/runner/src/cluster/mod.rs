@@ -794,6 +794,9 @@ impl Observer for WorldObserver {
             if let Observation::LogLoaded(log) = &fact {
                 inner.opened.insert((self.node, log.partition));
             }
+            if let Observation::ReplicaDamaged(replica) = &fact {
+                inner.opened.remove(&(self.node, replica.partition));
+            }
             if matches!(fact, Observation::LogLoaded(_) | Observation::Truncated(_)) {
                 let is_recovered = matches!(fact, Observation::LogLoaded(_));
                 inner.rewritten.extend(fact.partition().map(|partition| ((self.node, partition), is_recovered)));

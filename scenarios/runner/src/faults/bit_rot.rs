@@ -1,7 +1,8 @@
 //! Damages stored batches, and repairs them when the fault ends.
 //!
 //! Kafka does not repair a log by itself: followers and consumers refuse the batch, and recovery removes it with all that
-//! follows. Only the records are hit, because the CRC does not cover the whole header.
+//! follows. Our broker gives up a replica in which it reads an old damaged batch, and copies the log again. Only the
+//! records are hit, because the CRC does not cover the whole header.
 
 use super::{Faults, Fired};
 use broker_types::{NodeId, TopicIdPartition};

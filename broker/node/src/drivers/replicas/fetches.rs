@@ -132,11 +132,8 @@ impl Replicas {
                     let max_bytes = wanted.max_bytes.min(left);
                     match self.partitions.read(wanted.partition, from, max_bytes, up_to, bytes == 0) {
                         Ok(found) => {
-                            bytes += match &found {
-                                storage::Read::Ready(slices) => slices.iter().map(|slice| slice.len).sum(),
-                                // The size is unknown until the disk is read, but old data is plentiful.
-                                storage::Read::Search(_) => fetch.min_bytes.max(1),
-                            };
+                            // If the size is unknown until the disk is read, the data is old, and therefore plentiful.
+                            bytes += found.size().unwrap_or(fetch.min_bytes.max(1));
                             data = found;
                             if fetch.read_committed {
                                 aborted = self.partitions.aborted_from(wanted.partition, from);

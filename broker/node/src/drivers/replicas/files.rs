@@ -315,6 +315,13 @@ impl Files {
             .fold(true, |all, (index, changes)| self.tools[&index].checkpoints.write_soon(changes) && all)
     }
 
+    /// Closes one log early. A later clean shutdown vouches for its files too.
+    pub(super) fn close_one(&mut self, mut hosted: Hosted) {
+        hosted.cleaning = hosted::CleaningState::READY;
+        let env = self.node.env.clone();
+        self.jobs.start(&hosted.name.clone(), hosted.directory, async move { hosted.close(&env).await.map(drop) });
+    }
+
     /// Waits for all jobs, closes the logs, and marks the shutdown as clean.
     pub(super) async fn close(mut self, logs: Vec<Hosted>, has_damaged: bool) {
         let node = self.node.clone();

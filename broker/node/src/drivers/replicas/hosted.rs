@@ -38,6 +38,8 @@ pub(super) struct Hosted {
     pub(super) directory: usize,
     /// Set at the end of a move to another directory, while no file may change.
     pub(super) frozen: Option<Frozen>,
+    /// Whether the operator was told that a read has found a damaged batch.
+    pub(super) has_logged_damage: bool,
     /// Batches that the replica has neither appended nor discarded yet.
     pub(super) batches: VecDeque<(BatchId, RecordBatch)>,
     /// The replica's latest metadata.
@@ -214,6 +216,7 @@ pub(super) async fn open(
         log,
         directory: 0,
         frozen: None,
+        has_logged_damage: false,
         batches: VecDeque::new(),
         metadata: None,
         wakeup: None,

@@ -37,7 +37,7 @@ pub(super) struct Partitions {
     hosted: LeanMap<TopicIdPartition, Hosted>,
     /// The partitions whose replica is with a job. To others they are not here yet.
     away: LeanMap<TopicIdPartition, Away>,
-    /// The partitions whose logs cannot be opened.
+    /// The partitions whose logs cannot be opened, or in which a read has found a damaged batch.
     damaged: LeanMap<TopicIdPartition, (TopicPartition, usize)>,
     /// The partitions whose logs are, or may be, in a directory that has failed. A second log must not be created for them.
     offline: LeanSet<TopicIdPartition>,
@@ -564,6 +564,14 @@ impl Partitions {
         if self.away.get(&partition).is_some_and(|away| away.job == job) {
             self.damaged.extend(self.away.remove(&partition).map(|away| (partition, (away.name, away.directory))));
         }
+    }
+
+    /// Closes the log of a stopped replica, which then counts as one that cannot be opened.
+    pub(super) fn close_damaged(&mut self, partition: TopicIdPartition) {
+        let Some(hosted) = self.remove(partition) else { return };
+        self.damaged.insert(partition, (hosted.name.clone(), hosted.directory));
+        self.publish_leadership(partition);
+        self.files.close_one(hosted);
     }
 
     /// Deletes the log of a partition that has no replica here any more.

@@ -8,7 +8,7 @@
 //! A failed sync leaves its bytes in the page cache, marked as clean. The next process can read them, and its own sync succeeds
 //! without writing them. Batches beyond the recovery point are therefore written again.
 //!
-//! The CRC does not cover a batch's base offset and leader epoch. As in Kafka, damage to them is only detected if one decreases.
+//! The CRC does not cover a batch's base offset and leader epoch. Recovery notices only if one of them decreases.
 //!
 //! There are two more differences from Kafka. If a segment beyond the recovery point does not start where the one before it ends, it is
 //! removed with all later ones: the end of the earlier segment never reached the disk. And corrupt bytes in a sealed segment below

@@ -301,6 +301,31 @@ fn a_scan_tells_of_every_batch_from_the_one_that_holds_the_offset() {
     }
 }
 
+/// No bit of a batch can change unnoticed, except those of its leader epoch.
+#[test]
+fn a_read_after_a_restart_ends_before_a_damaged_batch() {
+    use broker_env::{Env, OpenMode};
+    const LEADER_EPOCH: std::ops::Range<usize> = 12..16;
+    let batches: Vec<_> = (0..12).map(|number| batch(2 * number, 2, 1, 0, 20)).collect();
+    let config = LogConfig { index_interval_bytes: 150, ..LogConfig::default() };
+    let (env, mut log) = fresh(config);
+    append(&mut log, &batches);
+    let recovery_point = now(log.close()).unwrap();
+    let (log, _) = open(&env, config, OpenLog { recovery_point, clean_shutdown: true, ..OpenLog::default() });
+    let file = now(env.disk().open(&Path::new(DIR).join(format!("{:020}.log", 0)), OpenMode::Write)).unwrap();
+
+    let before = bytes_of(&batches[..4]);
+    for (at, byte) in batches[4].bytes().iter().enumerate().filter(|(at, _)| !LEADER_EPOCH.contains(at)) {
+        for changed in (0..8).map(|bit| byte ^ (1 << bit)).chain([*byte]) {
+            now(file.write_at((before.len() + at) as u64, vec![changed].into())).unwrap();
+            let from_damaged = now(log.read(Offset(9), usize::MAX, Offset(24), true).unwrap().found());
+            assert_eq!(matches!(from_damaged, Err(StorageError::Corrupt { .. })), changed != *byte, "byte {at}");
+            let expected = if changed == *byte { bytes_of(&batches) } else { before.clone() };
+            assert_eq!(read(&log, 0, 24), expected, "byte {at}: {changed}");
+        }
+    }
+}
+
 #[test]
 fn cold_reads_of_several_logs_share_the_space_of_a_response() {
     let batches: Vec<_> = (0..600).map(|base| batch(base, 1, 1, 0, 100)).collect();
