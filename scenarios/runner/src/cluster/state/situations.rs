@@ -81,7 +81,8 @@ impl Situations {
                 self.note(Situation::MinimumSetWithoutLeader, is_offline && &*fact.key == "min.insync.replicas");
             }
             Observation::TopicCreated(fact) => {
-                if !self.created.insert(fact.name.clone()) && self.configured.contains(&fact.name) {
+                let is_new = self.created.insert(fact.name.clone());
+                if !is_new && self.configured.contains(&fact.name) {
                     self.recreated.insert(fact.topic);
                 }
             }
