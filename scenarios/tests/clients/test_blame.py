@@ -37,7 +37,7 @@ CASES = [
     Case(FILE, "copier.py first-of-each-key", 10, "9 of 12 records missing; --quiet-time waits longer"),
     Case(FILE, "copier.py newest-first", 0, "out of order"),
     Case(FILE + ' --null-marker {"order":4}', "copier.py skips-tombstones", 10, f"{LOST}: out lacks 1 of 12"),
-    Case("serve --port 0 --topic out", "same_sequence.py", 0,
+    Case("serve --port 0 --topic out", "same_sequence.py", 10,
          "lacks 4 acknowledged records. Cause The client used a sequence"),
     long(Case(HUNT, "copier.py flush-with-timeout", 10, LOST)),
     long(Case(HUNT, "copier.py drops-buffer", 10, "joins the group")),

@@ -57,7 +57,7 @@ command = "ls -d $KAFKA_TRIAL_DIR/20* | xargs basename"''',
 
 # The arguments of `trial run`, the habits of the service, the failed checks, and phrases of the report.
 RUNS = [
-    (f"lonely.toml {PLAIN} --rate 2/s", "acks=1", ["copies-complete"], ["requests show acks=1"]),
+    (f"lonely.toml {PLAIN} --rate 2/s", "acks=1", ["copies-complete", "lost-write", "unseen"], ["requests show acks=1"]),
     (f"lonely.toml {PLAIN} --rate 2/s", "", [], [ALL]),
     (f"calm.toml {PLAIN}", "auto.offset.reset=latest", [], [ALL]),
     (f"kill.toml {PLAIN} --rate 2/s", "new-group", ["copies-complete"], [LOST]),
@@ -85,7 +85,7 @@ RUNS = [
     (f"calm.toml {COPIES} --records 0 --system chain.toml", None, [], ["10 of 10 keys"]),
     (f"calm.toml {COPIES} --records 0 --system leaky-chain.toml", None, ["copies-complete"], [LOST, "key-5"]),
     (f"calm.toml {JSON} orders.jsonl --topic out:1 -- {sys.executable} {PROGRAMS / 'same_sequence.py'}", None,
-     ["copies-complete"], ["sent them with the sequence numbers of other records"]),
+     ["copies-complete", "lost-write"], ["sent them with the sequence numbers of other records"]),
     long(f"kill-in-transaction.toml --kafka {NEWEST} {ONCE}", "transactional.id=shop", [], [f"{ALL}, each once"]),
     long(f"calm.toml --kafka {NEWEST} {PLAIN}", "skips", ["copies-complete"], [f"{LOST}: out lacks 1 of 30"]),
 ]
@@ -104,7 +104,8 @@ def test_a_run_has_the_right_verdict_and_evidence(folder, tmp_path, arguments, h
     code, report, _ = trial(folder, "run", "--seed", 1, "--out", tmp_path / "run", *shlex.split(arguments + command))
 
     text = (tmp_path / "run" / "report.txt").read_text().partition("\nWhat happened")[0]
-    assert (code, [one["check"] for one in report["violations"]]) == (10 if checks else 0, checks), text
+    failed = list(dict.fromkeys(violation["check"] for violation in report["violations"]))
+    assert (code, failed) == (10 if checks else 0, checks), text
     assert [phrase for phrase in phrases if phrase not in " ".join(text.split())] == [], text
 
 
