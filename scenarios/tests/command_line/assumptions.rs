@@ -20,7 +20,8 @@ fn an_unknown_minimum_loses_records_until_the_file_of_the_controllers_shows_it()
     let user = User::new();
     user.write("broker.properties", "process.roles=broker\nmin.insync.replicas=2");
     user.write("controller.properties", "process.roles=controller\nmin.insync.replicas=2");
-    let run = "run leader-alone --seed 42 --set default.replication.factor=3 --set kafka.version=4.3 --config broker.properties";
+    let run = "run leader-alone --seed 42 --set default.replication.factor=3 --set kafka.version=4.3 \
+        --config broker.properties";
     user.sees(&format!("{run} --no-files"), 10, &["records are gone", "Assumed: No file describes a controller"]);
 
     let both = "--config broker.properties --config controller.properties";

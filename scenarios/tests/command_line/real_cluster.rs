@@ -15,7 +15,7 @@ fn the_last_replica_loses_records_unless_the_version_has_eligible_leaders() {
         (1, "described-3.9.1.txt", "described-4.3.1.txt"),
         (15, "safe.properties", "safe.properties --set kafka.version=4.1"),
     ] {
-        user.sees(&format!("{LAST_REPLICA} --seed {seed} --config {older}"), 10, &["acknowledged records are gone"]);
+        user.sees(&format!("{LAST_REPLICA} --seed {seed} --config {older}"), 10, &["lost-write"]);
         user.sees(&format!("{LAST_REPLICA} --seed {seed} --config {newer}"), 0, &["none was lost"]);
     }
 }

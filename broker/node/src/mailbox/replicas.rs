@@ -125,7 +125,11 @@ pub(crate) async fn read_failed(
     origin: Option<storage::ReadOrigin>,
     error: storage::StorageError,
 ) -> ErrorCode {
-    let (Some(origin), storage::StorageError::Corrupt { .. }) = (origin, &error) else { return error.code() };
+    let is_damage = matches!(error, storage::StorageError::Corrupt { .. });
+    let origin = match origin {
+        Some(origin) if is_damage => origin,
+        _ => return error.code(),
+    };
     let message = |reply| ReplicaMessage::Damaged { partition, origin, error: Box::new(error), reply };
     ask(replicas, message).await.unwrap_or_else(|code| code)
 }

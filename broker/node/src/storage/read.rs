@@ -3,7 +3,7 @@
 use super::batch_scan::BatchScan;
 use super::error::{Doing, StorageError};
 use super::offset_index::absolute;
-use super::segment::{SegmentView, scan_error};
+use super::segment::{Place, SegmentView, scan_error};
 use super::verify::Verification;
 use broker_env::File;
 use broker_types::{BatchSummary, LeaderEpoch, Offset};
@@ -130,16 +130,6 @@ pub(super) struct Limits {
     pub(super) max_bytes: usize,
     /// Return the first batch completely, whatever its size.
     pub(super) min_one: bool,
-}
-
-/// The position of a batch.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Place {
-    /// An index into the segments of the read.
-    pub(super) segment: usize,
-    pub(super) position: u64,
-    /// The size of the batch; 0 at the end of the log.
-    pub(super) size: u64,
 }
 
 /// A read that must search or verify batches on the disk. It runs while the log accepts appends. If the log is

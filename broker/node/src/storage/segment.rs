@@ -520,3 +520,13 @@ pub(super) fn scan_error(path: &Path, error: ScanError) -> StorageError {
 fn max_of(base: Offset, last: Option<TimeEntry>) -> Option<MaxTimestamp> {
     last.map(|entry| MaxTimestamp { timestamp: entry.timestamp, last: absolute(base, entry.relative) })
 }
+
+/// The position of a batch.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Place {
+    /// An index into the segments of the read.
+    pub(super) segment: usize,
+    pub(super) position: u64,
+    /// The size of the batch; 0 at the end of the log.
+    pub(super) size: u64,
+}

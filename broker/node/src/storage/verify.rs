@@ -5,8 +5,7 @@
 
 use super::error::{Doing, StorageError};
 use super::offset_index::absolute;
-use super::read::Place;
-use super::segment::{SegmentView, scan_error};
+use super::segment::{Place, SegmentView, scan_error};
 use broker_types::{MonoTime, Offset};
 use std::time::Duration;
 

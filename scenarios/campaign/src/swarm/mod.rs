@@ -40,6 +40,7 @@ pub(crate) mod stress;
 #[cfg(test)]
 mod tests;
 mod themes;
+mod user_settings;
 mod workloads;
 
 use faults::edge_cases::{CORNERS, Corner};

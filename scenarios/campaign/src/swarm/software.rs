@@ -1,8 +1,8 @@
 //! Draws that fit a broker.
 
 use super::cluster::cleanup::IDLE_INTERVAL;
-use super::cluster::user_settings;
 use super::faults::upgrades;
+use super::user_settings;
 use super::{Dice, Safety, stress};
 use scenarios_apache::Apache;
 use scenarios_file::{Action, Cluster, Config, ConfigValue, KafkaVersion, Scenario, Software};

@@ -6,6 +6,7 @@ pub(crate) mod cluster;
 pub(crate) mod fields;
 pub(crate) mod kafka_configs;
 pub(crate) mod limits;
+mod missing_features;
 pub(crate) mod preset;
 pub(crate) mod run;
 pub(crate) mod scenario;

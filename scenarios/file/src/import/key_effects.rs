@@ -1,4 +1,4 @@
-//! Decides what each key in a cluster's files does in a run: it is simulated, it cannot change a verdict, or it is refused.
+//! Decides whether each key in a cluster's files is simulated, cannot change a verdict, or is refused.
 
 use crate::grammar::kafka_configs::{ConfigScope, SET_AUTOMATICALLY, check_value, find};
 use broker_node::{KafkaKey, KeyState};
@@ -27,8 +27,8 @@ const HARMLESS_STARTS: [&str; 5] = [
     // Metrics.
     "auto.include.jmx. controller.performance. kafka.metrics. metric. metrics. telemetry.",
     // The cluster's identity and the systems around it, which the simulation replaces.
-    "cluster.id config.providers inter.broker.protocol.version remote.log.metadata.custom. remote.log.metadata.manager. \
-     remote.log.storage.manager. rlmm.config. rsm.config. zookeeper.",
+    "cluster.id config.providers inter.broker.protocol.version remote.log.metadata.custom. \
+     remote.log.metadata.manager. remote.log.storage.manager. rlmm.config. rsm.config. zookeeper.",
     // These only save computation, which takes no simulated time.
     "num.recovery.threads. num.replica.fetchers remote.log.index.file.cache.",
 ];
@@ -40,7 +40,8 @@ const HARMLESS_ENDS: &str =
 const FORMER_DEFAULTS: [(&str, [&str; 2]); 2] =
     [("group.coordinator.append.linger.ms", ["5", "10"]), ("share.coordinator.append.linger.ms", ["5", "10"])];
 
-/// Keys that Kafka 3, Confluent Server or a running cluster acts on, but that no scenario can have, with their defaults.
+/// Keys that Kafka 3, Confluent Server or a running cluster acts on, but that no scenario can have. Each comes with
+/// its default.
 const NOT_SIMULATED: [(&str, &str); 6] = [
     ("confluent.key.schema.validation", "false"),
     ("confluent.log.placement.constraints", ""),

@@ -131,8 +131,9 @@ impl Overrides {
         if sentences.is_empty() { Ok(()) } else { Err(sentences) }
     }
 
-    /// Adds the keys of a cluster's files that have an effect and no value yet. Each file comes with its name. Returns lines that
-    /// name the keys by their effect. The values of other keys may be passwords, so they are neither printed nor stored.
+    /// Adds the keys of a cluster's files that have an effect and no value yet. Each file comes with its name.
+    /// Returns lines that name the keys by their effect. The values of other keys may be passwords, so they are neither
+    /// printed nor stored.
     ///
     /// # Errors
     /// A file cannot be read, or has a setting that could change a verdict and cannot be simulated.

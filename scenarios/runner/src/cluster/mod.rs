@@ -591,9 +591,8 @@ pub fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, String>
         properties.entry(key.to_owned()).or_insert(value.to_string());
     }
     config::group_settings::add(scenario, &mut properties);
-    if let Some(version) = cluster.kafka_version {
-        // Apache Kafka has the defaults of its own release.
-        for (key, value) in if cluster.software.apache.is_none() { version.former_defaults() } else { &[] } {
+    if cluster.kafka_version.is_some() {
+        for (key, value) in cluster.emulated_version().iter().flat_map(|version| version.former_defaults()) {
             properties.entry((*key).to_owned()).or_insert((*value).to_owned());
         }
     } else if scenario.workloads.iter().any(|workload| workload.rack().is_some()) {

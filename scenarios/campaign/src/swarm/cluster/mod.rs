@@ -2,7 +2,6 @@
 
 pub(crate) mod cleanup;
 pub(crate) mod settings;
-pub(crate) mod user_settings;
 
 use super::random::Dice;
 use super::safety::Safety;

@@ -1,10 +1,7 @@
 //! The version of the real cluster that a scenario stands for, and the features that follow from that version.
 
 use super::{Cluster, Config};
-use crate::grammar::action::Action;
-use crate::grammar::scenario::Scenario;
 use crate::grammar::values::quantity::written_as_text;
-use crate::grammar::workload::GroupProtocol;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Serialize, Serializer};
 use std::borrow::Cow;
@@ -23,14 +20,14 @@ pub enum KafkaVersion {
 }
 
 /// The first releases that enable a feature in a new cluster.
-const TRANSACTION_VERSIONS: (u32, u32) = (4, 0);
-const CONSUMER_GROUPS: (u32, u32) = (4, 0);
+pub(crate) const TRANSACTION_VERSIONS: (u32, u32) = (4, 0);
+pub(crate) const CONSUMER_GROUPS: (u32, u32) = (4, 0);
 pub(crate) const ELIGIBLE_LEADERS: (u32, u32) = (4, 1);
-const SHARE_AND_STREAMS_GROUPS: (u32, u32) = (4, 2);
+pub(crate) const SHARE_AND_STREAMS_GROUPS: (u32, u32) = (4, 2);
 /// The first release in which an operator can enable eligible leader replicas.
-const OPTIONAL_ELIGIBLE_LEADERS: (u32, u32) = (4, 0);
+pub(crate) const OPTIONAL_ELIGIBLE_LEADERS: (u32, u32) = (4, 0);
 
-const GROUP_PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
+pub(crate) const GROUP_PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
 /// The simulated keys whose defaults changed in Kafka 4.0, with their earlier defaults.
 const KAFKA_3_DEFAULTS: [(&str, &str); 2] =
     [(GROUP_PROTOCOLS, "classic"), ("log.message.timestamp.after.max.ms", "9223372036854775807")];
@@ -116,6 +113,12 @@ written_as_text!(
 );
 
 impl Cluster {
+    /// The version of Kafka that our broker stands in for. `None` with Apache Kafka, which has its own features.
+    #[must_use]
+    pub fn emulated_version(&self) -> Option<KafkaVersion> {
+        self.software.apache.is_none().then_some(self.kafka_version?)
+    }
+
     /// Adds settings for all nodes. [`KafkaVersion::KEY`] among them sets the version.
     pub(crate) fn configure(&mut self, settings: &Config) {
         self.config.extend(settings.clone());
@@ -134,35 +137,5 @@ impl Cluster {
         if self.wants_eligible_leaders().is_none() && !version.is_at_least(ELIGIBLE_LEADERS) {
             self.eligible_leaders = false;
         }
-    }
-}
-
-impl Scenario {
-    /// A sentence for each feature that the scenario uses, and that its version of Kafka lacks.
-    #[must_use]
-    pub fn missing_features(&self) -> Vec<String> {
-        let cluster = &self.cluster;
-        let Some(version) = cluster.kafka_version else { return Vec::new() };
-        let has_group = |protocol| self.memberships().any(|(_, group)| group.protocol == protocol);
-        let raises_level =
-            self.actions().any(|action| matches!(action, Action::SetTransactionVersion(change) if change.level > 0));
-        // Kafka 3.7 to 3.9 offer the new consumer protocol as a preview.
-        let has_preview = cluster.config.get(GROUP_PROTOCOLS).is_some_and(|list| list.to_string().contains("consumer"));
-
-        let needs = [
-            (cluster.transaction_version > 0 || raises_level, "a transaction version above 0", TRANSACTION_VERSIONS),
-            (cluster.eligible_leaders, "`eligible-leaders = true`", OPTIONAL_ELIGIBLE_LEADERS),
-            (has_group(GroupProtocol::Consumer) && !has_preview, "`protocol = \"consumer\"`", CONSUMER_GROUPS),
-            (has_group(GroupProtocol::Share), "`share-consume`", SHARE_AND_STREAMS_GROUPS),
-            (has_group(GroupProtocol::Streams), "`protocol = \"streams\"`", SHARE_AND_STREAMS_GROUPS),
-        ];
-        let missing = needs.into_iter().filter(|(is_used, _, since)| *is_used && version.is_before(*since));
-        let sentence = |(_, what, (major, minor)): (bool, &str, (u32, u32))| {
-            format!(
-                "{what} needs Kafka {major}.{minor}, but your cluster has {version}; choose another scenario, or try \
-                 --set kafka.version={major}.{minor}"
-            )
-        };
-        missing.map(sentence).collect()
     }
 }

@@ -222,7 +222,8 @@ impl Found {
             return Ok(merged);
         }
         Err(format!(
-            "it has several different brokers or controllers, but all simulated nodes share their settings; choose with --set: {}",
+            "it has several different brokers or controllers, but all simulated nodes share their settings; \
+             choose with --set: {}",
             differences.join(", ")
         ))
     }

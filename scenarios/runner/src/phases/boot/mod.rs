@@ -187,9 +187,7 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
         let state = if is_on { "on" } else { "off" };
         return Err(NotReady::refused(&format!("eligible leader replicas could not be turned {state}"), &error));
     }
-    if let Some(version) = scenario.cluster.kafka_version
-        && scenario.cluster.software.apache.is_none()
-    {
+    if let Some(version) = scenario.cluster.emulated_version() {
         for feature in version.disabled_group_features() {
             if let Err(error) = client.admin().update_feature(feature, 0).await {
                 return Err(NotReady::refused(&format!("{feature} could not be turned off"), &error));

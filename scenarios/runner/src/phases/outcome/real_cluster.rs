@@ -154,7 +154,7 @@ const DIFFERENCES: &[Difference] = &[
     },
     Difference {
         name: "share-group-start",
-        story: "a share group started at the latest offset of a new partition or leader, and Kafka can skip records then",
+        story: "a share group started at the latest offset of a new partition or leader, where Kafka can skip records",
         has_acted: |run| {
             run.scenario.share_groups().any(|group| group.auto_offset_reset == AutoOffsetReset::Latest)
                 && (run.reached(Mark::LeaderElected) || run.faults_of(&["add-partitions"]).any(had_effect))
@@ -305,7 +305,7 @@ pub(super) fn requirements(scenario: &Scenario, view: &View, faults: &[FaultLine
     let mut all =
         Vec::from_iter(unknown.map(|setting| RequirementKind::Coverage.missing("known-settings", &setting.reason)));
 
-    if scenario.cluster.software.apache.is_none() {
+    if scenario.cluster.emulated_version().is_some() {
         for Difference { name, story, .. } in DIFFERENCES.iter().filter(|difference| (difference.has_acted)(&run)) {
             let reason =
                 format!("our broker is safer than Kafka here ({name}): {story}; add --kafka {}", release(version));

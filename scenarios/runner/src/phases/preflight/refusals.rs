@@ -159,7 +159,8 @@ mod tests {
             ("transaction.max.timeout.ms", "10000", "9999", "transfer.topic = 'a'"),
         ] {
             let causes = |value| {
-                let text = format!("name = 't'\ncluster.config.{key} = '{value}'\n[[topic]]\nname = 'a'\n[[workload]]");
+                let text = format!("name = 't'\ndefaults = 'short'\ncluster.config.{key} = '{value}'");
+                let text = format!("{text}\n[[topic]]\nname = 'a'\n[[workload]]");
                 refused_workloads(&format!("{text}\n{workload}").parse().unwrap()).concat()
             };
             assert_eq!(causes(accepted), "");

@@ -105,7 +105,7 @@ pub struct Summary {
     pub(crate) slow: (u64, Option<(reports::Slow, String)>),
     pub(crate) assumptions: BTreeSet<reports::Assumption>,
     pub(crate) counts: Counts,
-    /// The number of runs of each scenario, and of those that have exercised each of its parts, by the name in the plan.
+    /// How many runs have exercised each scenario and each of its parts, by their names in the plan.
     exercised: BTreeMap<String, u64>,
 }
 

@@ -53,14 +53,14 @@ impl Draw<'_> {
         };
         // Where our broker is safer than the user's Kafka, the run would be inconclusive.
         let cluster = &self.subject.scenario.cluster;
-        if cluster.kafka_version.is_some() && cluster.software.apache.is_none() {
+        if cluster.emulated_version().is_some() {
             steps.retain(|step| !provokes_difference(&step.action, cluster));
         }
         Some(self.leaving_a_broker(steps))
     }
 
-    /// Exposes an unsafe setting. The first stage blocks the first write until the controller fences its brokers, so one
-    /// of the next responses is the right moment for the second stage.
+    /// Exposes an unsafe setting. The first stage blocks the first write until the controller fences its brokers, so
+    /// one of the next responses is the right moment for the second stage.
     fn last_replica(&mut self, turn: u64) -> Option<Episode> {
         let all = weaknesses(&self.subject.scenario);
         if all.is_empty() || !self.subject.uses(Produce) {

@@ -3,7 +3,7 @@
 //! Such a draw allows no loss, so it has only faults that safe settings survive on every supported version of Kafka:
 //! either no broker loses its page cache, or the faults are one sequence of [`last_replica`].
 
-use super::settings;
+use crate::swarm::cluster::settings;
 use crate::swarm::faults::last_replica::{self, Weakness};
 use crate::swarm::random::Dice;
 use crate::swarm::safety::Safety;
