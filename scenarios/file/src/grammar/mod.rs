@@ -7,6 +7,7 @@ pub(crate) mod fields;
 pub(crate) mod kafka_configs;
 pub(crate) mod limits;
 mod missing_features;
+mod omitted_timers;
 pub(crate) mod preset;
 pub(crate) mod run;
 pub(crate) mod scenario;
