@@ -14,7 +14,7 @@ KCAT = "kcat -b $KAFKA_BOOTSTRAP_SERVERS -t orders"
 def dev(data: pathlib.Path, script: str, *flags: str, text: str = "") -> subprocess.CompletedProcess[str]:
     """Runs a shell script against a cluster that keeps its files in `data`."""
     command = [BROKER, "dev", "--port", "0", "--format", "json", "--dir", str(data), *flags, "--", "sh", "-c", script]
-    return subprocess.run(command, input=text, capture_output=True, text=True, timeout=120, umask=0o022)
+    return subprocess.run(command, input=text, capture_output=True, text=True, timeout=120, umask=0o022, check=False)
 
 
 def read_after_damage(data: pathlib.Path, brokers: int, intact: int) -> tuple[list[str], str]:
