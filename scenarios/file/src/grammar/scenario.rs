@@ -74,8 +74,12 @@ impl Scenario {
     pub const VARIANT: &str = "variant";
 
     /// A generator combines workloads and nemeses at random, so it does not promise that each of them has an effect.
+    /// `trial verify` keeps some generated scenarios under names such as `draw-05` and `storm-12`.
     pub fn is_generated(&self) -> bool {
-        [Self::SWARM, Self::VARIANT].contains(&self.name.as_str())
+        match self.name.split_once('-') {
+            Some(("draw" | "storm", number)) => number.parse::<u32>().is_ok(),
+            _ => [Self::SWARM, Self::VARIANT].contains(&self.name.as_str()),
+        }
     }
 
     pub fn share_groups(&self) -> impl Iterator<Item = &crate::ShareConsume> {

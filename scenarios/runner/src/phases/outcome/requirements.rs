@@ -108,7 +108,8 @@ fn of_workloads(scenario: &Scenario, custom: usize, evidence: &Evidence) -> Vec<
         all.push(with_cases("records-acknowledged", total(Needs::Acknowledgement), NONE_ACKNOWLEDGED));
     }
     if needs.contains(&Needs::Record) {
-        all.push(with_cases("records-read", total(Needs::Record), NONE_READ));
+        // Nobody has asked for the consumers of a generated scenario, and the final reads check its records.
+        all.push(with_cases("records-read", total(Needs::Record), NONE_READ).required_if(!scenario.is_generated()));
     }
 
     for (index, need) in needs.into_iter().enumerate() {
