@@ -16,10 +16,10 @@ use std::path::Path;
 /// A job scheduler gives each attempt of a job other values of these variables.
 const OF_SCHEDULERS: &str = "SLURM_* SLURMD_* SBATCH_* SRUN_* HQ_* JOB_COMPLETION_INDEX KUBERNETES_* CI_* GITLAB_* BUILDKITE* GITHUB_* \
     RUNNER_* ACTIONS_* HOSTNAME TMPDIR";
-/// These variables describe the machine or the job of a shard, so they differ within one campaign.
+/// The variables that describe the machine or the job of a shard, and so differ within one campaign.
 const VARIABLES_OF_MACHINE: &str = "HOME USER LOGNAME SHELL MAIL XDG_* ImageVersion CIRCLE_* JENKINS_* BUILD_NUMBER \
     BUILD_ID BUILD_TAG BUILD_URL EXECUTOR_NUMBER NODE_NAME";
-/// These files describe the machine of a shard. The libraries in the linker's cache are compared themselves.
+/// The files that describe the machine of a shard. The libraries in the linker's cache are compared themselves.
 const FILES_OF_MACHINE: &str = "/sys /run/systemd /etc/hosts /etc/hostname /etc/resolv.conf /etc/passwd /etc/group \
     /etc/machine-id /etc/ld.so.cache";
 /// The file in the root of a virtualenv.

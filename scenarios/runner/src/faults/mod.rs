@@ -52,7 +52,7 @@ struct Fired {
     word: &'static str,
     required: bool,
     lasts: Option<Duration>,
-    /// Its index in the schedule. `None` if the runner itself causes the fault.
+    /// The index of the step in the schedule. `None` if the runner itself causes the fault.
     scheduled: Option<usize>,
     /// The log directory that a fault of a disk is limited to.
     directory: Option<u32>,

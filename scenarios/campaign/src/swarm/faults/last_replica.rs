@@ -16,7 +16,7 @@ pub(crate) enum Weakness {
     /// Two brokers crash, and the third loses power. With a minimum ISR of 1, it has acknowledged records alone. With
     /// 2, nothing was committed since the crashes, so its disk has all acknowledged records.
     LowMinimum,
-    /// One broker misses some records, and returns after the two others have crashed.
+    /// A broker misses some records, and returns after the two others have crashed.
     UncleanElection,
 }
 

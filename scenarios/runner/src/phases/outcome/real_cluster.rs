@@ -1,6 +1,6 @@
 //! Makes a run inconclusive if its pass may not hold for the real cluster that the scenario stands for.
 //!
-//! That happens when our broker is safer than Kafka in the run ([`DIFFERENCES`]), and when the run depends on a setting
+//! A pass is in doubt if our broker is safer than Kafka in the run ([`DIFFERENCES`]), or if the run needs a setting
 //! that the user's files do not show.
 
 use crate::cluster::View;
@@ -17,7 +17,7 @@ const MINIMUM: &str = "min.insync.replicas";
 
 /// A way in which our broker is deliberately safer than Apache Kafka.
 struct Difference {
-    /// Its name in the table of docs/YOUR-CLUSTER.md.
+    /// The name of the difference in the table of docs/YOUR-CLUSTER.md.
     name: &'static str,
     /// What happened, and what Kafka does then.
     story: &'static str,
