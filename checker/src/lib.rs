@@ -122,7 +122,7 @@ pub use evidence::cite;
 pub use evidence::conditions::Conditions;
 pub use evidence::context::{
     Allowed, Cleanup, Compaction, Context, CoordinatorTimers, Excuse, ExcuseKind, Loss, LossKind, OffsetReset,
-    OutsideMember, PartitionRules, Patience, PollingSpan, ProgressLimits, TransactionVersion,
+    OutsideMember, PartitionRules, Patience, PollingSpan, ProgressLimits, TimestampError, TransactionVersion,
 };
 pub use evidence::end_state::{
     Awaited, BatchEnd, BrokerEnd, Canary, ClientFailure, ClientRole, ControllerEnd, Convergence, EndState, GroupEnd,

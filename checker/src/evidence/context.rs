@@ -409,9 +409,12 @@ pub struct Context {
     /// new records. `None` if the run is shorter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub producer_expiration_ms: Option<u64>,
-    /// Brokers measure a producer's idle time themselves. Apache Kafka takes it from the timestamps of records.
+    /// Apache Kafka takes a producer's idle time from the timestamps of its records. `None` if brokers measure it.
     #[serde(skip)]
-    pub measures_idle_time: bool,
+    pub timestamp_error: Option<TimestampError>,
+    /// For each observed partition, the offset from which its batches were too recent for an expiry at the end.
+    #[serde(skip)]
+    pub idle_below: BTreeMap<TopicIdPartition, Offset>,
     /// `offsets.retention.minutes` in milliseconds: a coordinator forgets committed offsets that are older, if their group has
     /// no members. `None` if the run is shorter.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -477,7 +480,22 @@ pub struct OutsideMember {
     pub ended: Option<SimTime>,
 }
 
+/// How much older than it is a batch can appear to a broker.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct TimestampError {
+    /// The sum of the faults of wall clocks.
+    pub clock_jumps_ms: u64,
+    /// The greatest age of a timestamp at the time when a leader appended its batch.
+    pub lag_ms: u64,
+}
+
 impl Context {
+    /// A producer whose last batch is below this offset may have expired by the end of the run.
+    pub(crate) fn idle_below(&self, partition: TopicIdPartition) -> Offset {
+        let unobserved = self.producer_expiration_ms.map_or(Offset::ZERO, |_limit| Offset(i64::MAX));
+        self.idle_below.get(&partition).copied().unwrap_or(unobserved)
+    }
+
     /// The default of `max_batches`: 224 MB at 56 bytes each.
     pub const BATCHES: usize = 4_000_000;
 

@@ -81,11 +81,25 @@ pub(crate) fn wrong_epoch(
 
 /// Whether a replica may have expired a producer by `now`, if `last` is the producer's last batch in its log.
 ///
-/// An open transaction keeps its producer. Half of the idle time is enough, because a broker's clock can run fast.
+/// An open transaction keeps its producer.
 pub(crate) fn may_have_expired(ctx: &Context, last: &Batch, now: SimTime) -> bool {
-    let idle_ms = now.0.saturating_sub(last.written().unwrap_or_default().0) / 1_000_000;
-    last.kind != Kind::Transactional
-        && ctx.producer_expiration_ms.is_some_and(|limit| !ctx.measures_idle_time || idle_ms >= limit / 2)
+    last.kind != Kind::Transactional && is_old(ctx, last, now)
+}
+
+/// Half of the expiration time is enough, because a broker's clock can run fast.
+fn is_old(ctx: &Context, batch: &Batch, now: SimTime) -> bool {
+    let age_ms = now.0.saturating_sub(batch.written().unwrap_or_default().0) / 1_000_000;
+    let error_ms = ctx.timestamp_error.map_or(0, |error| error.clock_jumps_ms.saturating_add(error.lag_ms));
+    ctx.producer_expiration_ms.is_some_and(|limit| age_ms.saturating_add(error_ms) >= limit / 2)
+}
+
+/// The offset from which all batches of a log are too recent for their producers to have expired by `now`.
+pub(crate) fn idle_below(ctx: &Context, log: Log<'_>, now: SimTime) -> Offset {
+    let mut offset = ctx.producer_expiration_ms.map_or(Offset::ZERO, |_limit| log.path.end());
+    while let Some((_, batch)) = log.batch_at(offset + -1).filter(|(_, batch)| !is_old(ctx, batch, now)) {
+        offset = batch.base;
+    }
+    offset
 }
 
 fn wrong_producer(

@@ -1,7 +1,8 @@
 //! What a replica would find if it restarted now. Later work often repairs a wrong file before any restart reads it.
 
-use super::node_state::wrong_epoch;
+use super::node_state::{idle_below, wrong_epoch};
 use super::storage::wrong_derived_files;
+use crate::SimTime;
 use crate::evidence::context::Context;
 use crate::evidence::end_state::ReplicaEnd;
 use crate::log_history::log::Log;
@@ -32,6 +33,7 @@ pub struct StoredReplica {
 /// Returns the first thing that a restart would get wrong. The judge has the batches from `known_from` on.
 pub(crate) fn surprise(
     ctx: &Context,
+    now: SimTime,
     log: Log<'_>,
     known_from: Offset,
     state: &ReplicaState,
@@ -66,5 +68,6 @@ pub(crate) fn surprise(
     if let Some((id, _)) = producers.find(|(_, entry)| entry.last_offset.is_some_and(is_deleted)) {
         return Some(format!("the last batch of producer {id} is deleted, and no producer snapshot takes its place"));
     }
-    wrong_derived_files(state.partition, stored.files.as_ref()?, ctx).into_iter().find_map(|(.., wrong)| wrong)
+    let results = wrong_derived_files(state.partition, stored.files.as_ref()?, ctx, idle_below(ctx, log, now));
+    results.into_iter().find_map(|(.., wrong)| wrong)
 }

@@ -44,17 +44,19 @@ pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &
             let cleaned = if keeps_starts { Offset::ZERO } else { ctx.cleaned_until(partition) };
             report(EPOCH_CACHE, 1, wrong_epoch_starts(replica, starts, deleted, cleaned));
         }
-        for (check, cases, wrong) in wrong_derived_files(partition, replica, ctx) {
+        for (check, cases, wrong) in wrong_derived_files(partition, replica, ctx, ctx.idle_below(partition)) {
             report(check, cases, wrong);
         }
     }
 }
 
 /// Compares the indexes and the producer snapshots with the batches. Returns each check with its cases and its first finding.
+/// A producer whose last batch is below `idle_below` may have expired.
 pub(crate) fn wrong_derived_files(
     partition: TopicIdPartition,
     replica: &ReplicaEnd,
     ctx: &Context,
+    idle_below: Offset,
 ) -> Vec<(&'static CheckInfo, u64, Option<String>)> {
     let mut results = Vec::new();
     if let Some(segments) = &replica.segments {
@@ -63,8 +65,7 @@ pub(crate) fn wrong_derived_files(
     }
     if let Some(snapshots) = &replica.producer_snapshots {
         let deleted = ctx.deleted_below.get(&partition).copied().unwrap_or_default();
-        let (expires, cleaned) = (ctx.producer_expiration_ms.is_some(), ctx.cleaned_until(partition));
-        let (checked, wrong) = producers::check(replica, snapshots, expires, deleted, cleaned);
+        let (checked, wrong) = producers::check(replica, snapshots, idle_below, deleted, ctx.cleaned_until(partition));
         results.push((PRODUCER_SNAPSHOT, checked, wrong));
     }
     results

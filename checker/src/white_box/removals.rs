@@ -98,8 +98,8 @@ impl WhiteBox {
     ) {
         let &Cleaned { partition, from, until, decided, .. } = fact;
         self.findings.opportunity(CLEANED_RECORDS, 1);
-        let producers_expire = self.ctx.producer_expiration_ms.is_some();
-        let rewrite = Rewrite { range: from..until, batches: new, producers_expire, producer_epoch };
+        let idle_below = self.idle_below(partition, at).unwrap_or(until);
+        let rewrite = Rewrite { range: from..until, batches: new, idle_below, producer_epoch };
         let log = self.log(node, partition, decided, rules, old);
         let Some((offset, wrong)) = compaction::mistake(log, &rewrite) else { return };
         let ctx = &self.ctx;

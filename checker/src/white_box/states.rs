@@ -3,12 +3,14 @@
 use super::WhiteBox;
 use crate::evidence::context::{LossKind, seconds};
 use crate::evidence::history::SimTime;
+use crate::invariants::node_state::idle_below;
 use crate::invariants::node_state::{difference, known_from};
 use crate::invariants::restart::{StoredReplica, surprise};
 use crate::registry::{EXPIRY_PROGRESS, NODE_STATE};
 use crate::verdict::about;
 use broker_types::observation::{QuorumVote, ReplicaState};
 use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
+use std::collections::BTreeMap;
 
 impl WhiteBox {
     /// Compares the state of a replica with its log. `unsynced` is the first offset that a power loss could take from its disk.
@@ -48,6 +50,28 @@ impl WhiteBox {
         }
     }
 
+    /// A producer whose last batch is below this offset may have expired in a replica by `now`. `None` if no replica
+    /// of the partition has been observed.
+    pub(super) fn idle_below(&self, partition: TopicIdPartition, now: SimTime) -> Option<Offset> {
+        let lineage = &self.partitions.find(partition)?.lineage;
+        lineage.replicas.iter().map(|replica| idle_below(&self.ctx, lineage.log(&replica.log), now)).max()
+    }
+
+    /// The value of [`Context::idle_below`](crate::Context::idle_below).
+    #[must_use]
+    pub fn idle_offsets(&self) -> BTreeMap<TopicIdPartition, Offset> {
+        let ids = self.partitions.sets.iter().map(|set| set.id());
+        let offsets = ids.filter_map(|id| Some((id, self.idle_below(id, self.latest)?)));
+        self.ctx.producer_expiration_ms.map(|_limit| offsets.collect()).unwrap_or_default()
+    }
+
+    /// A leader has appended a producer's batch whose timestamp was this old.
+    pub fn timestamp_lagged(&mut self, lag_ms: u64) {
+        if let Some(error) = &mut self.ctx.timestamp_error {
+            error.lag_ms = error.lag_ms.max(lag_ms);
+        }
+    }
+
     /// Checks what a restart would find of a replica with this state.
     pub fn replica_stored(&mut self, at: SimTime, node: NodeId, state: &ReplicaState, stored: &StoredReplica) {
         let (ctx, partition) = (&self.ctx, state.partition);
@@ -62,7 +86,7 @@ impl WhiteBox {
 
         let log = lineage.log(&replica.log);
         self.findings.opportunity(NODE_STATE, 1);
-        if let Some(why) = surprise(ctx, log, known_from(log, replica.horizons), state, stored) {
+        if let Some(why) = surprise(ctx, at, log, known_from(log, replica.horizons), state, stored) {
             let name = ctx.partition_name(partition);
             let what =
                 || format!("{name}: the files of {} would mislead a restart at {}", ctx.node_name(node), seconds(at));

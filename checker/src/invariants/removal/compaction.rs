@@ -5,7 +5,7 @@
 //! | a record | it is aborted or has no key, or a later record has its key, is stable, committed and older than the minimum lag |
 //! | a tombstone | the same, or its horizon has passed and no earlier record of its key remains |
 //! | a marker | its horizon has passed and no batch of its transaction remains |
-//! | the last batch of a producer | never, unless producers can expire; its records can |
+//! | the last batch of a producer | only if the producer may have expired; its records can |
 //!
 //! Apache Kafka keeps the batch that restores a producer's epoch and sequence. That is its last data batch, unless a
 //! later marker has another epoch.
@@ -19,7 +19,8 @@ use std::ops::Range;
 pub(crate) struct Rewrite<'a> {
     pub(crate) range: Range<Offset>,
     pub(crate) batches: &'a [StoredBatch],
-    pub(crate) producers_expire: bool,
+    /// A producer whose last batch is below this offset may have expired.
+    pub(crate) idle_below: Offset,
     /// The producer epoch of the old batch at an offset, if the cleaner follows Apache Kafka's rule for last batches.
     pub(crate) producer_epoch: Option<&'a dyn Fn(Offset) -> Option<ProducerEpoch>>,
 }
@@ -176,7 +177,7 @@ fn removed(old: &Old<'_>, new: &Rewrite<'_>) -> Option<(Offset, String)> {
         if has_header && batch.is_transactional && !batch.is_control {
             open.entry(producer).or_insert(batch.base);
         }
-        if !has_header && !new.producers_expire && last_batches.get(&producer) == Some(&batch.base) {
+        if !has_header && batch.base >= new.idle_below && last_batches.get(&producer) == Some(&batch.base) {
             let noun = if new.producer_epoch.is_some() && !batch.is_control { "data batch" } else { "one" };
             let what = format!("it removed the batch at offset {}, the last {noun} of producer {producer}", batch.base);
             return Some((batch.base, what));

@@ -45,7 +45,7 @@ fn judge(words: &str, rules: RemovalRules, committed: i64, clean: impl Fn(&mut V
     let rewrite = Rewrite {
         range: Offset::ZERO..Offset(99),
         batches: &new,
-        producers_expire: words.contains('1'),
+        idle_below: Offset(if words.contains('1') { 99 } else { 0 }),
         producer_epoch: None,
     };
     mistake(log(&old, rules, committed), &rewrite).map(|(_, why)| why).unwrap_or_default()
@@ -88,6 +88,18 @@ fn the_last_batch_of_a_producer_keeps_its_header() {
 }
 
 #[test]
+fn the_last_batch_of_a_producer_goes_only_if_that_batch_is_old_enough_for_an_expiry() {
+    let old = [StoredSegment { base: Offset::ZERO, batches: batches("b a2 a") }];
+    let new = [old[0].batches[0].clone(), old[0].batches[2].clone()];
+    let is_allowed = |idle_below| {
+        let range = Offset::ZERO..Offset(99);
+        let rewrite = Rewrite { range, batches: &new, idle_below: Offset(idle_below), producer_epoch: None };
+        mistake(log(&old, RULES, 99), &rewrite).is_none()
+    };
+    assert_eq!([1, 2].map(is_allowed), [false, true]);
+}
+
+#[test]
 fn kafka_may_remove_a_last_marker_only_if_the_last_data_batch_keeps_its_epoch() {
     // The marker at offset 2 ends an empty transaction.
     let is_allowed = |epochs: [i16; 3], gone: &[i64]| {
@@ -96,7 +108,7 @@ fn kafka_may_remove_a_last_marker_only_if_the_last_data_batch_keeps_its_epoch() 
         new.retain(|batch| !gone.contains(&batch.base.0));
         let epoch = |offset: Offset| Some(broker_types::ProducerEpoch(epochs[offset.0 as usize]));
         let range = Offset::ZERO..Offset(99);
-        let rewrite = Rewrite { range, batches: &new, producers_expire: false, producer_epoch: Some(&epoch) };
+        let rewrite = Rewrite { range, batches: &new, idle_below: Offset::ZERO, producer_epoch: Some(&epoch) };
         mistake(log(&old, RULES, 99), &rewrite).is_none()
     };
     assert_eq!([is_allowed([0, 0, 0], &[2]), is_allowed([0, 0, 0], &[0, 1])], [true, false]);

@@ -3,7 +3,7 @@
 use super::describe;
 use crate::evidence::end_state::{BatchEnd, ReplicaEnd};
 use crate::evidence::end_state::{LastBatch, ProducerRow, SnapshotEnd};
-use broker_types::lean::{LeanMap, LeanSet};
+use broker_types::lean::LeanMap;
 use broker_types::{Offset, ProducerId, increment_sequence};
 
 /// Legal differences between snapshots and batches.
@@ -11,8 +11,8 @@ use broker_types::{Offset, ProducerId, increment_sequence};
 struct Leeway {
     /// The first offset whose batch still exists. Only snapshots have what producers did before it.
     kept_from: Offset,
-    /// Producers may have expired.
-    expires: bool,
+    /// A producer whose last batch is below this offset may have expired.
+    idle_below: Offset,
     /// An operator deleted the offsets below this one. Recovery does not replay them, although they stay in their segment.
     deleted: Offset,
 }
@@ -21,7 +21,7 @@ struct Leeway {
 pub(super) fn check(
     replica: &ReplicaEnd,
     snapshots: &[SnapshotEnd],
-    expires: bool,
+    idle_below: Offset,
     deleted: Offset,
     cleaned: Offset,
 ) -> (u64, Option<String>) {
@@ -30,16 +30,16 @@ pub(super) fn check(
     // Cleaned batches are not those that a snapshot was made from.
     let kept = &replica.batches[replica.batches.partition_point(|batch| batch.base < cleaned)..];
     let kept_from = kept.first().map_or(log_end, |first| first.base);
-    let leeway = Leeway { kept_from, expires, deleted };
+    let leeway = Leeway { kept_from, idle_below, deleted };
     let mut batches = kept.iter().peekable();
     let mut replayed = LeanMap::new();
-    // The producers with a batch that was not deleted.
-    let mut required = LeanSet::new();
+    // The last offset of each producer with a batch that was not deleted.
+    let mut required = LeanMap::new();
     let (mut compared, mut wrong) = (0, None);
     for snapshot in snapshots {
         while let Some(batch) = batches.next_if(|batch| batch.last < snapshot.end) {
             replay(&mut replayed, batch);
-            required.extend(batch.producer.filter(|_| batch.last >= deleted).map(|stamp| stamp.id));
+            required.extend(batch.producer.filter(|_| batch.last >= deleted).map(|stamp| (stamp.id, batch.last)));
         }
         let across = batches.peek().filter(|batch| batch.base < snapshot.end);
         let what = match &snapshot.producers {
@@ -89,16 +89,18 @@ fn replay(producers: &mut LeanMap<ProducerId, ProducerRow>, batch: &BatchEnd) {
 fn difference(
     rows: &[ProducerRow],
     replayed: &LeanMap<ProducerId, ProducerRow>,
-    required: &LeanSet<ProducerId>,
+    required: &LeanMap<ProducerId, Offset>,
     leeway: Leeway,
 ) -> Option<String> {
     let written: LeanMap<ProducerId, &ProducerRow> = rows.iter().map(|row| (row.id, row)).collect();
     if written.len() < rows.len() {
         return Some(format!("has {} entries for {} producers", rows.len(), written.len()));
     }
-    let missing =
-        replayed.values().find(|row| !leeway.expires && required.contains(&row.id) && !written.contains_key(&row.id));
-    if let Some(row) = missing {
+    // An open transaction keeps its producer.
+    let is_due = |row: &ProducerRow| {
+        required.get(&row.id).is_some_and(|last| *last >= leeway.idle_below || row.transaction_start.is_some())
+    };
+    if let Some(row) = replayed.values().find(|row| is_due(row) && !written.contains_key(&row.id)) {
         return Some(format!("lacks producer {}; the batches have: {}", row.id, describe_row(row)));
     }
     rows.iter().find_map(|row| match replayed.get(&row.id) {
@@ -127,7 +129,7 @@ impl Leeway {
 fn agree(row: &ProducerRow, expected: &ProducerRow, leeway: Leeway) -> bool {
     let last = row.last == expected.last
         || expected.last.is_none() && leeway.is_deleted(row.last)
-        || row.last.is_none() && (leeway.expires || expected.last.is_some_and(|last| last.offset < leeway.deleted));
+        || row.last.is_none() && expected.last.is_some_and(|last| last.offset < leeway.deleted.max(leeway.idle_below));
     // The transaction may have started in a deleted batch.
     let transaction = row.transaction_start == expected.transaction_start
         || row.transaction_start.is_some_and(|start| start < leeway.kept_from)

@@ -295,6 +295,17 @@ fn an_idle_producer_may_expire_where_the_configuration_allows_it() {
 }
 
 #[test]
+fn a_snapshot_may_not_lack_a_producer_that_has_written_recently() {
+    let forget = |end: &mut EndState| rows(end, 1).truncate(1);
+    let fired_with = |offset| {
+        let mut ctx = Context { producer_expiration_ms: Some(1000), ..Context::default() };
+        ctx.idle_below.insert(well().partition, Offset(offset));
+        fired(&judge(forget, &ctx)).len()
+    };
+    assert_eq!([1, 99].map(fired_with), [1, 0]);
+}
+
+#[test]
 fn the_metadata_log_is_checked_too() {
     let metadata = |end: &mut EndState| end.metadata_logs = vec![replica(NodeId(101))];
     assert_eq!(opportunities(&judge(metadata, &Context::default())), [32, 16]);

@@ -11,7 +11,7 @@ const NONE: [&str; 0] = [];
 
 /// Producers expire after a minute.
 fn expiring() -> Context {
-    Context { producer_expiration_ms: Some(60_000), measures_idle_time: true, ..ctx() }
+    Context { producer_expiration_ms: Some(60_000), ..ctx() }
 }
 
 /// Producer 7 writes its second batch.
@@ -54,8 +54,12 @@ fn no_producer_may_be_missing_in_a_run_that_is_too_short_for_an_expiry() {
 }
 
 #[test]
-fn a_broker_that_goes_by_timestamps_may_expire_any_producer_without_an_open_transaction() {
-    let ctx = || Context { measures_idle_time: false, ..expiring() };
-    assert_eq!(failing(ctx(), &[writes(false)]), NONE);
-    assert_eq!(failing(ctx(), &[writes(true)]), BOTH);
+fn a_broker_that_goes_by_timestamps_expires_a_producer_early_only_as_far_as_they_are_wrong() {
+    let ctx = |clock_jumps_ms, lag_ms| Context {
+        timestamp_error: Some(checker::TimestampError { clock_jumps_ms, lag_ms }),
+        ..expiring()
+    };
+    assert_eq!(failing(ctx(20_000, 10_000), &[writes(false)]), NONE);
+    assert_eq!(failing(ctx(20_000, 9_000), &[writes(false)]), BOTH);
+    assert_eq!(failing(ctx(u64::MAX, 0), &[writes(true)]), BOTH);
 }

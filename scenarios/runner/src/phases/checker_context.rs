@@ -29,7 +29,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule, behavior: &Behav
         commit_timeout_ms: behavior.probes.as_ref().map(|_| millis(scenario, "offsets.commit.timeout.ms", 5000)),
         producer_expiration_ms: Some(millis(scenario, "producer.id.expiration.ms", 86_400_000))
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
-        measures_idle_time: behavior.measures_idle_time,
+        timestamp_error: (!behavior.measures_idle_time).then(|| timestamp_error(schedule)),
         offsets_retention_ms: Some(retention_ms.saturating_sub(clock_jumps_ms(schedule)))
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
         // Derived facts show only the deletion of whole segments.
@@ -52,6 +52,12 @@ fn metadata_retention(scenario: &Scenario, schedule: &Schedule) -> Option<Durati
     let of_node = |node| properties(scenario, node).get("metadata.max.retention.ms")?.trim().parse::<u64>().ok();
     let longest = scenario.cluster.node_ids().map(of_node).collect::<Option<Vec<_>>>()?.into_iter().max()?;
     Some(Duration::from_millis(longest.saturating_add(clock_jumps_ms(schedule))))
+}
+
+/// A frozen clock writes timestamps of any age.
+fn timestamp_error(schedule: &Schedule) -> checker::TimestampError {
+    let has_freeze = schedule.steps.iter().any(|step| matches!(step.action, Action::ClockFreeze(_)));
+    checker::TimestampError { clock_jumps_ms: if has_freeze { u64::MAX } else { clock_jumps_ms(schedule) }, lag_ms: 0 }
 }
 
 /// How much older than it is a timestamp can appear. After one clock was set back, the others are ahead of it.

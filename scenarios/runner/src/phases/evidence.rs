@@ -85,6 +85,7 @@ impl Notes {
             ledger: Some(judge.ledger()),
             lineage: Some(judge.lineage()),
             excuses: Some(judge.excuses()),
+            idle_below: judge.idle_offsets(),
             final_reads_reached_end: read,
             polling: recorder.polling(|spans| spans.clone()),
             progress: super::waiting::client_deadlines::limits(scenario)

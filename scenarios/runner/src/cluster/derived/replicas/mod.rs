@@ -480,6 +480,10 @@ impl Deriver {
         if leads {
             self.coordinator_wrote(key, batch);
         }
+        if leads && summary.producer.is_some() {
+            let lag_ms = self.wall_ms(key.0).saturating_sub(summary.max_timestamp).try_into().unwrap_or(0);
+            self.shared.judge(|judge| judge.timestamp_lagged(lag_ms));
+        }
         self.replica(key).end = summary.end_offset();
         self.report(key.0, appended);
         if leads && key.1.starts_with(CoordinatorKind::Transaction.topic()) {
@@ -553,9 +557,12 @@ impl Deriver {
         self.shared.judge(|judge| judge.cleaned_since(at, key.0, &fact))
     }
 
+    fn wall_ms(&self, node: NodeId) -> i64 {
+        self.world.env(self.hosts[&node]).map_or(0, |env| env.wall().0)
+    }
+
     fn decided(&self, node: NodeId) -> Decided {
-        let wall_ms = self.world.env(self.hosts[&node]).map_or(0, |env| env.wall().0);
-        Decided { wall_ms, metadata_end: self.shared.metadata_end(node).unwrap_or_default() }
+        Decided { wall_ms: self.wall_ms(node), metadata_end: self.shared.metadata_end(node).unwrap_or_default() }
     }
 
     /// The log starts at `start` or later. `former` is the log before its first segments were deleted.
