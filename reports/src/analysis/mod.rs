@@ -93,8 +93,11 @@ pub struct Notes {
     pub requirements: checker::Requirements,
     /// Why the run would be inconclusive without its violations.
     pub gaps: Vec<String>,
-    /// What has needed `overtime`.
+    /// What has needed `overtime`, and the longest stall of an application.
     pub slow: Vec<Slow>,
+    /// Our broker has broken one of its invariants while it served an application.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_bug_of_trial: bool,
     /// The command that replays the run from its folder. `None` until the run has a folder.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replay: Option<Replay>,

@@ -22,6 +22,7 @@ STEPS = {
     ],
     "early-kill": ['on = { event = "response", api = "OffsetCommit" }\nkill-command = { down = "20s" }'],
     "more-partitions": ['at = "1500ms"\nadd-partitions = { topic = "in", count = 2 }'],
+    "blackout": ['at = "4s"\npower-off-command = { down = "5s" }'],
     "unavailable": [
         'on = { event = "message", from = "notify", to = "api", nth = 3 }\nbreak-connection = { how = "http-503" }'
     ],
@@ -94,7 +95,29 @@ def test_a_partition_without_a_commit_has_no_offset(folder, scenario):
     sink = ["--input", "orders.txt", "--feed", "in", "--rate", "1/s", "--", *ORDERS, "sink", "careful"]
     code, report, _ = run(folder, scenario, *sink, OFFSET_RESET="latest")
     assert code == 10 and "missing from table orders" in report["failure"], report["failure"]
+    assert ("skipped the first records of in-" in json.dumps(report)) == (scenario == "more-partitions")
     code, report, _ = run(folder, scenario, *sink)
+    assert code == 0, report["failure"]
+
+
+def test_a_hunt_adds_partitions(folder):
+    hunt = ["hunt", "--runs", 16, "--shard", "15/16", "--no-shrink", "--input", "orders.txt", "--feed", "in"]
+    code, report, _ = trial(folder, *hunt, "--", *ORDERS, "sink", "careful", OFFSET_RESET="latest")
+    assert code == 10 and "an operator adds partitions to in" in json.dumps(report), report
+
+
+def test_a_consumer_that_notices_new_partitions_late_passes_with_a_stall(folder):
+    sink = ["--input", "orders.txt", "--feed", "in", "--rate", "1/s", "--", *ORDERS, "sink", "careful"]
+    code, report, text = run(folder, "more-partitions", *sink, REFRESH_MS="100000")
+    assert code == 0 and "stood still for" in text, report["failure"]
+    assert [slow["what"] for slow in report["slow"]] == ["a stall of the application"]
+
+
+def test_a_power_loss_tears_no_byte_code_because_none_is_written(folder):
+    (folder / "tables.py").write_text("A = 'a' * 4000\n")
+    script = "import os, runpy, sys, tables; sys.argv.pop(0); assert not os.path.exists(tables.__spec__.cached)"
+    command = [sys.executable, "-c", script + "; runpy.run_path(sys.argv[0])", ORDERS[1], "sink", "careful"]
+    code, report, _ = run(folder, "blackout", "--input", "orders.txt", "--feed", "in", "--rate", "1/s", "--", *command)
     assert code == 0, report["failure"]
 
 

@@ -18,10 +18,39 @@ pub(crate) fn kind(line: &str) -> String {
     words.filter(|word| !word.contains(char::is_numeric)).collect::<String>().to_ascii_lowercase()
 }
 
+/// Finds the last message of a failed Go test. With `-v`, the messages precede the test's result, and otherwise they
+/// follow it.
+#[derive(Default)]
+struct GoTests<'a> {
+    /// The last message since a test began.
+    message: Option<&'a str>,
+    has_failed: bool,
+    failure: Option<&'a str>,
+}
+
+impl<'a> GoTests<'a> {
+    fn follow(&mut self, line: &'a str) {
+        let line = line.trim();
+        if line.starts_with("--- FAIL: ") {
+            self.has_failed = true;
+        } else if line.starts_with("=== RUN ") || line.starts_with("--- PASS: ") {
+            self.has_failed = false;
+            self.message = None;
+        } else if line.split(' ').next().is_some_and(|place| place.contains("_test.go:") && place.ends_with(':')) {
+            self.message = Some(line);
+        }
+        if self.has_failed {
+            self.failure = self.message.or(self.failure);
+        }
+    }
+}
+
 /// Returns the first such line, and how many are like it. Words with digits, such as times and ids, may differ.
 pub(crate) fn most_frequent<'a>(lines: impl Iterator<Item = &'a str>) -> Option<(&'a str, u64)> {
     let mut kinds = LeanMap::new();
+    let mut go_tests = GoTests::default();
     for line in lines {
+        go_tests.follow(line);
         // The frames of a stack and the dumps of settings are indented, and have these words in their names.
         if line.starts_with(char::is_whitespace) {
             continue;
@@ -43,6 +72,9 @@ pub(crate) fn most_frequent<'a>(lines: impl Iterator<Item = &'a str>) -> Option<
         }
     }
 
+    if let Some(message) = go_tests.failure {
+        return Some((&message[..message.floor_char_boundary(LENGTH)], 1));
+    }
     // Of equally frequent lines, the last one is the innermost cause.
     let best = kinds.into_values().max_by_key(|(level, count, order, _)| (std::cmp::Reverse(*level), *count, *order));
     best.map(|(_, count, _, line)| (line, count))
@@ -70,6 +102,18 @@ mod tests {
         let log = (1..=3).map(turn).collect::<String>() + "FATAL once";
         assert_eq!(most_frequent(log.lines()), Some(("Caused by: MyException: no header in a1f", 3)));
         assert_eq!(most_frequent("started\nDeprecationWarning: old\ndone".lines()), None);
+    }
+
+    #[test]
+    fn a_failed_go_test_is_explained_by_its_message() {
+        let message = "a_test.go:9: no record within 3s";
+        let plain = format!("--- FAIL: TestA (3.00s)\n    a_test.go:5: started\n    {message}\nFAIL\n");
+        let verbose =
+            format!("=== RUN   TestA\n    {message}\n--- FAIL: TestA\n=== RUN   TestB\n    a_test.go:20: fine\nFAIL\n");
+        for output in [plain, verbose] {
+            assert_eq!(most_frequent(output.lines()), Some((message, 1)));
+        }
+        assert_eq!(most_frequent("    a_test.go:20: fine\n--- PASS: TestB\n".lines()), None);
     }
 
     #[test]

@@ -61,6 +61,10 @@ pub(super) struct Outcome {
 pub(super) struct Standstill {
     /// Since its last step, or the last fault.
     pub(super) time: Duration,
+    /// A long time without a step, after which it went on by itself.
+    pub(super) longest_stall: Option<Duration>,
+    /// A sentence about the new partitions that it has not read from their start.
+    pub(super) added: Option<String>,
     /// Sentences about its positions and its last request.
     pub(super) lines: Vec<String>,
 }

@@ -92,10 +92,13 @@ impl Bridge {
 
     fn record_standstill(&self, time: Duration) {
         let mut activity = self.around.outside.activity();
-        let positions = self.around.scene.shared.view(|view| self.backlog.describe(view));
+        let [positions, added] =
+            self.around.scene.shared.view(|view| [self.backlog.describe(view), self.backlog.describe_added(view)]);
+        let longest_stall = self.completion.as_ref().and_then(Completion::longest_stall);
         let lines = [positions, activity.habits.last_request(), activity.habits.missing_offsets()];
         activity.output.note_signal();
-        activity.standstill = Some(Standstill { time, lines: lines.into_iter().flatten().collect() });
+        activity.standstill =
+            Some(Standstill { time, longest_stall, added, lines: lines.into_iter().flatten().collect() });
     }
 
     fn stop_clients(&mut self, overdue: Option<Overdue>) {

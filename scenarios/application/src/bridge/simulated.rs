@@ -145,7 +145,8 @@ impl Driver<'_> {
         let tick = u64::try_from(self.now.since(self.start).as_millis()).unwrap_or(u64::MAX);
         let is_asked = self.application.signal.load(Ordering::Relaxed) != 0;
         let is_checking = self.bridge.check.has_begun() && !self.bridge.check.awaits_start();
-        let is_late = !is_checking && self.used >= self.application.options.time_limit + self.feeding_time;
+        let limit = self.application.options.time_limit + self.feeding_time + self.bridge.backlog.time_to_notice();
+        let is_late = !is_checking && self.used >= limit;
         let why = self.bridge.reason_to_stop(tick, self.is_hindered(RECONNECTING));
         why.or(is_asked.then_some(Stop::Asked))
             .or_else(|| if is_late { self.bridge.step(Input::PastTimeLimit) } else { None })

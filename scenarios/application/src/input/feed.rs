@@ -2,7 +2,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use broker_types::Offset;
-use broker_types::lean::LeanMap;
+use broker_types::lean::{LeanMap, LeanSet};
 use bytes::Bytes;
 use scenarios_runner::cluster::View;
 use serde::{Deserialize, Serialize};
@@ -82,6 +82,14 @@ impl Feed {
             given.map_or((turn % counts[self.topic(index)].max(1)) as i32, i32::from)
         });
         places.collect()
+    }
+
+    /// Whether its later records can go to new partitions: they arrive over time, name no partition, and share no key.
+    pub fn may_change_partitions(&self) -> bool {
+        let mut keys = LeanSet::new();
+        self.interval.is_some()
+            && self.details.iter().all(|details| details.partition.is_none())
+            && (0..self.records.len()).all(|index| self.key(index).is_none_or(|key| keys.insert(key)))
     }
 
     /// The feed with one more record for each offset of the padding, so that a count of a partition's records gives

@@ -53,6 +53,10 @@ impl Member {
         }
     }
 
+    pub(crate) fn has_readable_tables(&self) -> bool {
+        self.server().is_some()
+    }
+
     /// The command that prints this server's rows, and its password. The command reads that from `$password`.
     fn dump_command(&self, server: Server) -> (String, &str) {
         let host = quote(&self.name);

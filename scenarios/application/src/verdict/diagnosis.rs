@@ -66,6 +66,13 @@ impl Outside {
             let at = moment(*at);
             judged.lines.push(format!("At {at}, trial restarted the application to check for redelivery."));
         }
+        if let Some(stall) = activity.standstill.as_ref().and_then(|standstill| standstill.longest_stall) {
+            let seconds = stall.as_secs();
+            judged
+                .lines
+                .push(format!("The application stood still for {seconds} s without a fault, and then went on."));
+            judged.stall = Some(reports::Slow::new("a stall of the application", stall));
+        }
         let failed = judged.checks.iter().filter(|check| check.violations_in_all > 0);
         let failed: Vec<&str> = failed.map(|check| &*check.id).collect();
         if failed.is_empty() || self.has_failed_at_start(activity) {
@@ -84,7 +91,8 @@ impl Outside {
         });
         let was_stopped = matches!(activity.ending, Some(Ending::Stopped(Stop::TimeLimit | Stop::CaughtUp)));
         let is_behind = was_stopped && (failed.contains(&"command") || is_open && !activity.backlog.is_committed());
-        let mut lines = Vec::from_iter(risks);
+        let mut lines = Vec::from_iter(activity.standstill.as_ref().and_then(|standstill| standstill.added.clone()));
+        lines.extend(risks);
         if is_open && has_deleted_output(seen) {
             lines.push("Records of the application were deleted before the end; if retention deleted them, check their timestamps and retention.ms.".to_owned());
         }

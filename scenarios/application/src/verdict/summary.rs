@@ -9,8 +9,10 @@ use crate::{Exit, Outside, Stop};
 use checker::RequirementKind::Application;
 use checker::{CheckResult, Reason, Requirement};
 use reports::impact::Kind;
-use reports::text::{counted, moment};
+use reports::text::{counted, list, moment};
+use reports::{Assumption, AssumptionKind};
 use scenarios_runner::phases::NOT_REPEATABLE;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 const NOT_CHECKED: &str = "the result of the application was not checked; add --check";
@@ -167,6 +169,7 @@ impl Outside {
         let fate = results::observe(goal, seen, activity, self.plan.wall_ms);
         let Some(Ok(expected)) = &goal.expected else { return fate };
         let Some(identifiers) = &self.identifiers else { return fate };
+        judged.assumptions.extend(self.unread_servers(activity));
         match (&fate, activity.notices.own_gaps()) {
             (Err(why), _) => judged.requirements.add(Application.missing(RESULTS_COMPLETE, why)),
             (Ok(fate), Some(gap)) if !expected.is_complete(fate) => {
@@ -176,6 +179,16 @@ impl Outside {
             (Ok(fate), _) => results::judge((expected, goal.guarantee), (fate, identifiers), doubt, judged),
         }
         fate
+    }
+
+    /// Names the servers that may keep results, and whose protocol and tables are unknown.
+    fn unread_servers(&self, activity: &Activity) -> Option<Assumption> {
+        let unknown = activity.conversations.keys().filter(|pair| !activity.http_conversations.contains(*pair));
+        let servers = unknown.filter_map(|(_, server)| self.members().get(*server));
+        let unread = servers.filter(|server| !server.has_readable_tables()).filter_map(|server| server.service.clone());
+        let names = Vec::from_iter(BTreeSet::from_iter(unread));
+        let text = format!("What the application stores in {} is not checked; that needs --check.", list(&names));
+        (!names.is_empty()).then(|| AssumptionKind::NotSearched.decisive(text))
     }
 
     pub(crate) fn who(&self, index: usize) -> String {

@@ -79,6 +79,9 @@ pub struct Record {
     /// A thread of a guest was switched out by force.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_forced_switch: bool,
+    /// See [`reports::Notes::is_bug_of_trial`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_bug_of_trial: bool,
     /// The numbers of the changed methods and places of Apache Kafka that it executed.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) executed: BTreeSet<usize>,
@@ -201,6 +204,7 @@ impl Record {
         self.exercised = report.notes.requirements.iter().filter(is_exercised).map(|met| met.name.clone()).collect();
         self.requirements = report.requirements().into_iter().filter(is_kept).collect();
         self.assumptions.clone_from(&report.notes.assumptions);
+        self.is_bug_of_trial = report.notes.is_bug_of_trial;
         self.slow = report.notes.slow.iter().max().cloned();
         self.met_work.extend(report.notes.met_work.iter().flatten().map(|kind| (kind.clone(), true)));
         self.marks.clone_from(&report.marks);

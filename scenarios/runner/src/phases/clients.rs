@@ -99,6 +99,8 @@ pub struct Judged {
     pub caveats: Vec<String>,
     pub entries: Vec<Entry>,
     pub assumptions: Vec<reports::Assumption>,
+    /// The longest time for which the application left work undone without a fault, and then went on.
+    pub stall: Option<reports::Slow>,
     /// The application's own marks, also those that it has not reached.
     pub marks: Vec<(String, u64)>,
 }

@@ -23,6 +23,7 @@ mod traffic;
 pub use clients::{Clients, Judged, Seen};
 pub use options::thread_cpu;
 pub use options::{Observer, Options, Overtime, Phase, Status};
+pub use outcome::BUG_OF_TRIAL;
 pub use outcome::node_failures::{NODE_CHECKS, judge_failures};
 pub use outcome::real_cluster::provokes_difference;
 pub(crate) use outcome::requirements::idle_workload;

@@ -2,7 +2,7 @@
 
 api     stores each request in SQLite and writes it to `events`; careless, it ignores a failed write
 sink    stores each record of `in` in SQLite; careless, it stores a record again when it gets it again
-        OFFSET_RESET is its auto.offset.reset
+        OFFSET_RESET is its auto.offset.reset, and REFRESH_MS its interval between requests for metadata
 notify  posts each record of `in` to the api; careless, it takes every response for a success
 """
 
@@ -46,7 +46,8 @@ if role == "api":
     http.server.HTTPServer(("127.0.0.1", 8080), Api).serve_forever()
 
 consumer = Consumer({
-    **servers, "group.id": role, "enable.auto.commit": False, "topic.metadata.refresh.interval.ms": 10000,
+    **servers, "group.id": role, "enable.auto.commit": False,
+    "topic.metadata.refresh.interval.ms": os.environ.get("REFRESH_MS", "10000"),
     "auto.offset.reset": os.environ.get("OFFSET_RESET", "earliest"),
 })
 consumer.subscribe(["in"])

@@ -4,12 +4,15 @@ use super::Work;
 use crate::Feed;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{Offset, TopicId, TopicIdPartition};
-use reports::text::counted;
+use reports::text::{counted, list};
 use scenarios_runner::cluster::View;
 use scenarios_runner::history::wire::{News, key_id};
+use std::time::Duration;
 
 /// The most partitions in a sentence.
 const SHOWN: usize = 6;
+/// Sarama looks for new partitions every ten minutes, and most other clients every five.
+const LONGEST_METADATA_REFRESH: Duration = Duration::from_secs(600);
 
 /// A partition of the input. All offsets are exclusive.
 #[derive(Clone, Copy, Default)]
@@ -22,6 +25,8 @@ struct Positions {
     /// Of the latest fetch, and of the furthest one.
     read: Offset,
     furthest: Offset,
+    /// The lowest offset at which any fetch began.
+    first_fetch: Option<Offset>,
     /// The end of the last record in any fetch.
     delivered: Offset,
     /// What a share group has acknowledged.
@@ -69,6 +74,8 @@ pub(crate) struct Backlog {
     /// The instances that have fetched the input.
     readers: LeanSet<usize>,
     is_in_last_start: bool,
+    /// The partitions that were added during the run, and have got records.
+    added: LeanSet<TopicIdPartition>,
 }
 
 impl Backlog {
@@ -103,8 +110,32 @@ impl Backlog {
         let Some(Positions { limit, .. }) = self.partitions.get_mut(&from) else { return };
         *limit = limit.map(|limit| Offset(limit.0 - 1));
         let is_limited = limit.is_some();
+        if !self.partitions.contains_key(&to) {
+            self.added.insert(to);
+        }
         let Positions { limit, .. } = self.partitions.entry(to).or_default();
         *limit = is_limited.then(|| limit.unwrap_or_default() + 1);
+    }
+
+    /// How much longer the application may take, because it has to notice new partitions.
+    pub(crate) fn time_to_notice(&self) -> Duration {
+        if self.added.is_empty() { Duration::ZERO } else { LONGEST_METADATA_REFRESH }
+    }
+
+    /// A sentence about the added partitions whose records the application has not all received.
+    pub(crate) fn describe_added(&self, view: &View) -> Option<String> {
+        let names = |has_fetched: bool| {
+            let is_named = |id: &&TopicIdPartition| {
+                let Positions { first_fetch, .. } = self.partitions[*id];
+                first_fetch != Some(Offset::ZERO) && first_fetch.is_some() == has_fetched
+            };
+            let names = Vec::from_iter(self.added.iter().filter(is_named).map(|id| view.partition_name(*id)));
+            (!names.is_empty()).then(|| list(&names))
+        };
+        let skipped = names(true).map(|names| {
+            format!("It skipped the first records of {names}. In a new partition, auto.offset.reset decides the start.")
+        });
+        skipped.or_else(|| Some(format!("It has not noticed the new partitions: it never fetched {}.", names(false)?)))
     }
 
     fn all(&self, holds: impl Fn(&Positions) -> bool) -> bool {
@@ -219,6 +250,7 @@ impl Backlog {
                 if let Some(known) = self.partitions.get_mut(&partition) =>
             {
                 self.readers.extend(instance);
+                known.first_fetch = Some(known.first_fetch.map_or(from, |first| first.min(from)));
                 known.delivered = known.delivered.max(end.unwrap_or_default());
                 if self.is_in_last_start {
                     known.resumed = Some(known.resumed.map_or(from, |resumed| resumed.min(from)));

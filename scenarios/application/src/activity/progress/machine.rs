@@ -87,6 +87,11 @@ impl Completion {
         &self.rules
     }
 
+    /// The longest stall that the application has overcome, if a checkpoint or a session timeout cannot explain it.
+    pub(crate) fn longest_stall(&self) -> Option<Duration> {
+        Some(self.quiet.longest_stall).filter(|stall| *stall > self.rules.at_least(TO_FINISH))
+    }
+
     /// Whether the last start is still available.
     pub(crate) fn can_start_again(&self) -> bool {
         self.rules.is_simulated && !self.has_stopped_clients()

@@ -35,6 +35,9 @@ pub(super) struct Quiet {
     last_work: MonoTime,
     last_without_transaction: MonoTime,
     last_fault: MonoTime,
+    last_finished: MonoTime,
+    /// The longest time without a fault in which work was unfinished, and after which the application made a step.
+    pub(super) longest_stall: Duration,
 }
 
 impl Quiet {
@@ -80,7 +83,13 @@ impl Quiet {
     fn record(&mut self, now: MonoTime, seen: Observation, is_written: bool) {
         let previous = std::mem::replace(&mut self.previous, seen);
         if seen.steps != previous.steps {
+            if previous.is_unfinished() {
+                self.longest_stall = self.longest_stall.max(now - self.stands_since().max(self.last_finished));
+            }
             self.last_step = now;
+        }
+        if !seen.is_unfinished() {
+            self.last_finished = now;
         }
         if seen.requests != previous.requests {
             self.last_request = now;

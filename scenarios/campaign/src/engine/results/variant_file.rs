@@ -36,7 +36,7 @@ impl Record {
         let is_worst = summary.totals.impacts.get(&self.scenario).is_some_and(|impacts| impacts.names_run(self.k));
         let is_slowest =
             summary.totals.scenarios.get(&self.scenario).is_some_and(|runs| runs.slowest_seed == self.seed.to_string());
-        if self.problem.is_none() && !is_worst && !is_slowest {
+        if self.problem.is_none() && self.slow.is_none() && !is_worst && !is_slowest {
             return Ok(());
         }
 

@@ -9,6 +9,7 @@ mod input_shapes;
 mod own_faults;
 mod shrink;
 mod source;
+mod topic_growth;
 
 pub use source::Hunt;
 

@@ -16,6 +16,7 @@ use scenarios_application::Finished;
 use scenarios_application::simulated::Role;
 use scenarios_file::{Action, ClientKind, NoArguments, Scenario, Step, Trigger};
 use scenarios_program::{Error, Result};
+use scenarios_runner::phases::BUG_OF_TRIAL;
 use scenarios_spec::{ClientSpec, RunSpec};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -163,8 +164,17 @@ fn subject_of(hunter: &Hunter, without_faults: &Finished) -> Subject {
         () if !may_restart && without_faults.requests.contains_key(&ApiKey::OffsetFetch) => HIDDEN,
         () => FAILOVER,
     };
-    let shapes = hunter.shapes(without_faults);
-    Subject { profile: without_faults.profile.clone(), system, scenario, shapes, may_restart, is_simulated, longest }
+    Subject {
+        profile: without_faults.profile.clone(),
+        system,
+        scenario,
+        shapes: hunter.shapes(without_faults),
+        growth: hunter.growth(without_faults),
+        campaign: hunter.base.seed,
+        may_restart,
+        is_simulated,
+        longest,
+    }
 }
 
 /// The runs with faults, which aim at what the application did without any.
@@ -318,6 +328,11 @@ impl FaultyRuns {
             run = Some(attempt.run);
         }
 
+        if record.is_bug_of_trial {
+            let why = record.problem.take().map(|problem| problem.why).unwrap_or_default();
+            record.fail(&checker::Verdict::Inconclusive.to_string(), format!("{BUG_OF_TRIAL} {why}"));
+            record.violated.clear();
+        }
         record.exercised = super::own_faults::exercised(&hunter.base.scenario, spec, record);
         let drawn =
             spec.scenario.steps.iter().map(|step| step.action.word()).filter(|word| !["heal", "check"].contains(word));

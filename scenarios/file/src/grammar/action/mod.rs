@@ -48,6 +48,7 @@ pub struct ActionInfo {
     pub word: &'static str,
     /// What it does, without a full stop.
     pub summary: &'static str,
+    pub cost: Cost,
     /// Whether a nemesis can draw it, too.
     pub in_nemesis: bool,
 }
@@ -84,6 +85,7 @@ macro_rules! actions {
         pub const ACTIONS: &[ActionInfo] = &[$(ActionInfo {
             word: $word,
             summary: $summary,
+            cost: Cost::$cost,
             in_nemesis: { let rule: &[&str] = &[$(stringify!($rule))?]; !rule.is_empty() },
         },)*];
 

@@ -44,6 +44,7 @@ pub(super) struct CheckedRun {
     /// See [`reports::RunRecord::caveats`].
     pub(super) caveats: Vec<String>,
     pub(super) assumptions: Vec<Assumption>,
+    pub(super) stall: Option<reports::Slow>,
 }
 
 /// Takes the history out of the evidence, and adds the names of its sessions to the checker's context.
@@ -134,6 +135,7 @@ pub(super) fn check_run(
         unmeasured: of_clients.uncounted,
         remarks: [of_clients.lines, omissions, tolerated, unobservable].concat(),
         caveats: of_clients.caveats,
+        stall: of_clients.stall,
         assumptions: of_clients.assumptions.into_iter().chain(about_agent).collect(),
     }
 }

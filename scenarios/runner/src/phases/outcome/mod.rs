@@ -8,6 +8,7 @@ pub(super) mod real_cluster;
 mod report;
 pub(super) mod requirements;
 
+pub use report::BUG_OF_TRIAL;
 pub(super) use requirements::shortfalls;
 
 use super::clients::Clients;

@@ -9,6 +9,7 @@ use crate::phases::options::Options;
 use crate::{fixes, partition_rules, planted_bugs};
 use broker_types::CoordinatorKind;
 use broker_types::lean::LeanSet;
+use checker::{CheckInfo, Reason, Violation};
 use checker::{CheckOutcome, CheckResult, Context, History, Isolation, OpKind, Outcome, Read, SimTime};
 use reports::impact::Facts;
 use reports::impact::{Impact, Kind};
@@ -16,6 +17,9 @@ use reports::{CheckLine, ClientResults, Lag, Notes, RunRecord, RunReport};
 use scenarios_file::Scenario;
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+pub const BUG_OF_TRIAL: &str =
+    "This is a bug of trial's broker or checker, and not of the application; please report it.";
 
 /// Fills an empty report with the results of the checks, and with all that a later build needs to show the run.
 pub(super) fn assemble(
@@ -76,7 +80,7 @@ pub(super) fn assemble(
         application: run.remarks.into_iter().chain(without_upgrade(scenario)).collect(),
         caveats: run.caveats,
         requirements: run.requirements,
-        slow: run.checks.iter().filter_map(slow).collect(),
+        slow: run.checks.iter().filter_map(slow).chain(run.stall).collect(),
         ..Notes::default()
     };
     report.conclude();
@@ -91,16 +95,23 @@ pub(super) fn assemble(
     }
     report.impact = Some(impact);
 
-    // Each of these explanations is more specific than the one before it.
-    if options.bug.is_none() {
-        if let Some(known) = known_without_bug(report, run.cluster_failed) {
-            report.known = known;
-        }
-        if let Some(limit) = reports::known_limit(report) {
-            report.known = format!("The hanging transaction is known. {limit}");
-        }
+    // These explanations are more specific than a list of similar bugs.
+    let of_limit = reports::known_limit(report).map(|limit| format!("The hanging transaction is known. {limit}"));
+    let explanation = of_limit.or_else(|| known_without_bug(report, run.cluster_failed));
+    let serves_application = behavior.has_planted_bugs && report.run.context.is_from_wire;
+    report.notes.is_bug_of_trial =
+        serves_application && explanation.is_none() && report.violations.iter().any(is_inside_cluster);
+    let explanation = explanation.or_else(|| report.notes.is_bug_of_trial.then(|| BUG_OF_TRIAL.to_owned()));
+    if let Some(known) = explanation.filter(|_known| options.bug.is_none()) {
+        report.known = known;
     }
     software.name_known_bugs(report, &shared.signs(), &layout);
+}
+
+/// Whether no client can have caused the violation. A client library can break a guarantee of the history.
+fn is_inside_cluster(violation: &Violation) -> bool {
+    let check = CheckInfo::find(&violation.check);
+    check.is_some_and(|check| check.evidence != checker::Evidence::BlackBox) && Reason::of(violation).is_none()
 }
 
 /// Takes the facts that explain the client impact out of the view, and adds the scenario's settings to them.

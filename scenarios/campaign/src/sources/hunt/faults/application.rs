@@ -48,7 +48,7 @@ const EPISODES: [Kind; 21] = [
     with_restart(|draw| draw.before(&WORK, Action::SkipTime(scenarios_file::SkipTime { by: DOWN }))),
     with_restart(|draw| draw.before(&WORK, Action::RestartCommand(command_down(DOWN)))),
     with_restart(|draw| draw.kill_with_unsent_records(true)),
-    with_restart(|draw| draw.refuse(ApiKey::ALL, Refusal::Fatal)),
+    with_restart(|draw| draw.refuse_other_request()),
     with_restart(|draw| draw.during_work(kill())),
     with_restart(|draw| draw.before(&[], kill())),
 ];
@@ -137,11 +137,16 @@ impl Draw<'_> {
             pairs.extend(errors.filter(|error| error.is_retriable() != is_fatal).map(|error| (*api, *error)));
         }
 
-        let (api, error) = self.dice.pick(pairs)?;
+        let (api, error) = self.in_turn(&pairs)?;
         let times = if is_fatal { 1 } else { self.dice.between(1, 4) as u32 };
         let mut refusal = RefuseRequests::new(steps::api(api), error, times);
         refusal.after_effect = after_effect;
         self.before(&[api], Action::RefuseRequests(refusal))
+    }
+
+    /// Writes and commits get their fatal errors in episodes of their own.
+    fn refuse_other_request(&mut self) -> Option<Episode> {
+        self.refuse(&Vec::from_iter(ApiKey::ALL.iter().copied().filter(|api| !WORK.contains(api))), Refusal::Fatal)
     }
 
     /// An error for each API in one run, because a hunt has fewer runs than Kafka has errors.

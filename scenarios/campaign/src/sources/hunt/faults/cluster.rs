@@ -9,12 +9,62 @@ use crate::swarm::faults::last_replica::Weakness;
 use crate::swarm::faults::transient;
 use crate::swarm::stress::Aimed;
 use broker_wire::ApiKey::{EndTxn, Produce};
-use scenarios_file::{Action, Cost, NodeDown, Scenario, Step, Target};
+use scenarios_file::{ACTIONS, Action, Cost, NodeDown, Scenario, Step, Target};
 use scenarios_runner::phases::provokes_difference;
 use std::time::Duration;
 
 /// The most faults of the cluster in one run.
 const MOST: u64 = 4;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Turn {
+    LonelyLeader,
+    Gusts,
+    /// The next few of the swarm's faults.
+    Swarm,
+    PowerLoss,
+    Growth,
+    KillInOutage,
+}
+
+/// The first ten turns have each kind of fault once. The others repeat the kinds that depend most on their timing.
+/// The position decides the traffic, and that of `Growth` has a steady input.
+const TURNS: [Turn; 16] = {
+    use Turn::*;
+    [
+        LonelyLeader,
+        Gusts,
+        Swarm,
+        PowerLoss,
+        Growth,
+        Swarm,
+        Swarm,
+        KillInOutage,
+        Swarm,
+        Swarm,
+        Gusts,
+        PowerLoss,
+        LonelyLeader,
+        Gusts,
+        LonelyLeader,
+        KillInOutage,
+    ]
+};
+
+/// The swarm's faults in groups for one run each. A run can afford two that take a broker away.
+fn swarm_groups(size: usize) -> Vec<Vec<&'static str>> {
+    let is_harmless = |word: &&str| ACTIONS.iter().any(|action| action.word == *word && action.cost == Cost::Nothing);
+    let (harmless, mut outages): (Vec<_>, Vec<_>) = transient::words().into_iter().partition(is_harmless);
+    // Operators do this most often, so even a short hunt has it.
+    outages.sort_by_key(|word| *word != "rolling-restart");
+
+    // Neighbors in these lists are alike, so a group takes distant ones.
+    let count = outages.len().max(harmless.len()).div_ceil(2);
+    let group = |first| [&outages, &harmless].into_iter().flat_map(move |all| all.iter().skip(first).step_by(count));
+    let groups = (0..count).map(|first| Vec::from_iter(group(first).copied()));
+    groups.flat_map(|group| Vec::from_iter(group.chunks(size).map(<[_]>::to_vec))).collect()
+}
+
 /// The unsafe settings of a cluster and its topics. Other settings survive their faults, so no run is spent on those.
 pub(crate) fn weaknesses(scenario: &Scenario) -> Vec<Weakness> {
     let has = |key: &str, value: &str| {
@@ -31,22 +81,24 @@ pub(crate) fn weaknesses(scenario: &Scenario) -> Vec<Weakness> {
 
 impl Draw<'_> {
     /// The faults of the cluster in its `turn`. `None` if the application sends nothing.
-    pub(crate) fn of_cluster(&mut self, turn: u64) -> Option<Vec<Step>> {
+    pub(crate) fn of_cluster(&mut self, mut turn: u64) -> Option<Vec<Step>> {
         // A power loss can spare all unsynced writes, so an unsafe setting gets half of the turns.
-        if matches!(turn % 4, 1 | 2)
-            && let Some(steps) = self.last_replica(turn)
-        {
-            return Some(steps);
+        if let Some(steps) = self.last_replica(turn / 2) {
+            if turn % 2 == 1 {
+                return Some(steps);
+            }
+            turn /= 2;
         }
 
         // Several faults can add up to more than the longest one.
         let count = if self.subject.longest > FAILOVER { MOST } else { 1 };
-        let mut steps = match turn % 4 {
-            0 => self.lonely_leader()?,
-            1 => (0..count).filter_map(|index| self.gust(index)).collect(),
-            2 => (0..count).filter_map(|index| self.of_swarm(turn / 4, index)).collect(),
-            _ if self.subject.may_restart && turn % 8 == 7 => self.kill_in_outage()?,
-            _ => {
+        let mut steps = match TURNS[turn as usize % TURNS.len()] {
+            Turn::LonelyLeader => self.lonely_leader()?,
+            Turn::Growth if !self.subject.growth.is_empty() => self.subject.growth.clone(),
+            Turn::Gusts | Turn::Growth => (0..count).filter_map(|index| self.gust(index)).collect(),
+            Turn::Swarm => self.of_swarm(turn, count),
+            Turn::KillInOutage if self.subject.may_restart => self.kill_in_outage()?,
+            Turn::PowerLoss | Turn::KillInOutage => {
                 let length = self.length();
                 self.stop_broker(Action::PowerLoss, length)?
             }
@@ -134,14 +186,18 @@ impl Draw<'_> {
         Some(moment.step(aimed.draw(&mut self.dice)))
     }
 
-    /// The swarm's words take turns. Neighbors in its list are alike, so a run takes distant ones.
-    fn of_swarm(&mut self, turn: u64, index: u64) -> Option<Step> {
-        let moment = self.moment_of(index)?;
-        let length = self.length();
-        let words = transient::words();
-        let node = if moment.has_node() { Target::EventNode } else { Target::AnyBroker };
-        let word = words[(turn as usize + index as usize * words.len().div_ceil(MOST as usize)) % words.len()];
-        let action = transient::draw(word, &self.subject.scenario, node, length, &mut self.dice)?;
-        Some(moment.step(action))
+    /// The group of the swarm's faults that follows those of the earlier turns.
+    fn of_swarm(&mut self, turn: u64, count: u64) -> Vec<Step> {
+        let swarms = |turns: &[Turn]| turns.iter().filter(|turn| **turn == Turn::Swarm).count();
+        let earlier = turn as usize / TURNS.len() * swarms(&TURNS) + swarms(&TURNS[..turn as usize % TURNS.len()]);
+        let groups = swarm_groups(count as usize);
+
+        let steps = (0..).zip(&groups[earlier % groups.len()]).filter_map(|(index, word)| {
+            let moment = self.moment_of(index)?;
+            let length = self.length();
+            let node = if moment.has_node() { Target::EventNode } else { Target::AnyBroker };
+            Some(moment.step(transient::draw(word, &self.subject.scenario, node, length, &mut self.dice)?))
+        });
+        steps.collect()
     }
 }

@@ -42,7 +42,7 @@ fn shapes(subject: &Subject) -> Episode {
 }
 
 fn faults(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
-    let mut draw = Draw { dice: Dice::new(seed, "hunt"), subject };
+    let mut draw = Draw::new(seed, "hunt", subject);
     let in_turn = |all: &[Episode], turn: u64| Some(all[turn.checked_rem(all.len() as u64)? as usize].clone());
 
     // A system has more episodes than a short hunt has runs, so each run takes one of its own and one of Kafka.
@@ -54,7 +54,9 @@ fn faults(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
         return [steps, of_cluster].concat();
     }
 
-    let (episodes, turn) = (draw.episodes(), turn - turn / ROUND);
+    let turn = turn - turn / ROUND;
+    draw.pass = turn / Draw::new(0, "count", subject).episodes().len().max(1) as u64;
+    let episodes = draw.episodes();
     let Some(first) = in_turn(&episodes, turn) else { return steps };
     steps.extend(first.iter().cloned());
 
@@ -76,7 +78,7 @@ fn faults(seed: u64, turn: u64, subject: &Subject) -> Vec<Step> {
 
 /// The kinds of fault that a longer hunt is sure to draw, if its cluster allows them.
 pub(crate) fn kinds(subject: &Subject) -> Vec<&'static str> {
-    let mut draw = Draw { dice: Dice::new(0, "kinds"), subject };
+    let mut draw = Draw::new(0, "kinds", subject);
     let mut episodes = [draw.episodes(), subject.system.episodes(&mut draw.dice, subject.may_restart)].concat();
     episodes.push(shapes(subject));
     episodes.iter().flatten().map(|step| step.action.word()).chain(transient::words()).chain(["power-loss"]).collect()
@@ -84,7 +86,7 @@ pub(crate) fn kinds(subject: &Subject) -> Vec<&'static str> {
 
 /// A rolling upgrade that begins at an early request. It ends with the features, with a rollback, or after the first broker.
 pub(crate) fn upgrade(seed: u64, subject: &Subject) -> Vec<Step> {
-    let mut draw = Draw { dice: Dice::new(seed, "upgrade"), subject };
+    let mut draw = Draw::new(seed, "upgrade", subject);
     let Some((api, nth)) = draw.request(&WORK).or_else(|| draw.request(&[Fetch, Metadata])) else { return Vec::new() };
     let all = RollingRestart {
         nodes: Targets(vec![Target::AnyBroker, Target::AnyController]),

@@ -27,6 +27,10 @@ pub(crate) struct Subject {
     pub(crate) scenario: Scenario,
     /// The shapes of the input under which a correct application has the same result.
     pub(crate) shapes: Vec<InputShape>,
+    /// The steps that add partitions while the input arrives. Empty if a correct application need not survive that.
+    pub(crate) growth: Episode,
+    /// The seed of the hunt.
+    pub(crate) campaign: u64,
     pub(crate) may_restart: bool,
     pub(crate) is_simulated: bool,
     /// Of a fault of the cluster.
@@ -83,9 +87,21 @@ impl Moment {
 pub(crate) struct Draw<'a> {
     pub(crate) dice: Dice,
     pub(crate) subject: &'a Subject,
+    /// How often earlier runs have gone through all episodes.
+    pub(crate) pass: u64,
 }
 
-impl Draw<'_> {
+impl<'a> Draw<'a> {
+    pub(crate) fn new(seed: u64, part: &str, subject: &'a Subject) -> Self {
+        Draw { dice: Dice::new(seed, part), subject, pass: 0 }
+    }
+
+    /// Each pass takes the next item, so none is repeated before all have been drawn.
+    pub(crate) fn in_turn<T: Copy>(&self, items: &[T]) -> Option<T> {
+        let first = Dice::new(self.subject.campaign, "first item").between(0, u32::MAX.into());
+        Some(items[(first + self.pass).checked_rem(items.len() as u64)? as usize])
+    }
+
     /// One of these APIs that the application uses, and the number of one of its requests.
     pub(crate) fn request(&mut self, apis: &[ApiKey]) -> Option<(ApiKey, u64)> {
         let requests = &self.subject.profile.requests;

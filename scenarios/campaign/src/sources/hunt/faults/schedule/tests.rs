@@ -21,6 +21,8 @@ fn subject(apis: &[ApiKey], cluster: &str) -> Subject {
         scenario,
         system: System::default(),
         shapes: vec![InputShape::Retention, InputShape::Transactions],
+        growth: Vec::new(),
+        campaign: 0,
         may_restart: true,
         is_simulated: true,
         longest: Duration::MAX,
@@ -46,6 +48,36 @@ fn every_fault_of_outside_clients_and_each_passing_one_of_the_swarm_is_drawn() {
     let drawn = words(&subject);
     let expected = kinds(&subject).into_iter().chain(scenarios_file::OUTSIDE_ACTIONS).chain(["slow-link", "reassign"]);
     assert_eq!(expected.filter(|word| !drawn.contains(word)).collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn a_default_hunt_draws_each_fault_of_the_cluster_and_restarts_all_brokers_early() {
+    let add = Action::AddPartitions(scenarios_file::AddPartitions { topic: "in".to_owned(), count: 2 });
+    let growth = vec![crate::steps::at(SimDuration::from_secs(4), add)];
+    let subject = Subject { growth, ..subject(&[Produce, OffsetCommit, JoinGroup], REPLICATED) };
+    let possible = words(&subject);
+
+    for hunt in runs(&subject).chunks(50) {
+        let first = |word: &str| hunt.iter().position(|steps| steps.iter().any(|step| step.action.word() == word));
+        let late = transient::words().into_iter().filter(|word| possible.contains(word) && first(word).is_none());
+        assert_eq!(late.collect::<Vec<_>>(), [""; 0]);
+        assert_eq!(first("rolling-restart"), Some(8));
+        assert_eq!(first("add-partitions").map(|turn| traffic(turn as u64, 3)), Some(1));
+    }
+}
+
+#[test]
+fn no_fatal_error_of_a_commit_is_repeated_before_each_has_been_drawn() {
+    let subject = subject(&[OffsetCommit], REPLICATED);
+    let steps = (0..1000).flat_map(|turn| steps(turn, turn, &subject)).filter(is_fatal);
+    let errors = steps.filter_map(|step| match step.action {
+        Action::RefuseRequests(fault) if fault.error.name() != "UNKNOWN_SERVER_ERROR" => Some(fault.error),
+        _ => None,
+    });
+    let errors: Vec<_> = errors.collect();
+    let all: LeanSet<_> = errors.iter().collect();
+    assert!(all.len() > 2, "{all:?}");
+    assert_eq!(errors[..all.len()].iter().collect::<LeanSet<_>>(), all);
 }
 
 #[test]
@@ -138,7 +170,7 @@ fn a_hunt_returns_only_errors_that_kafka_can_return_for_those_requests() {
             Action::RefuseRequests(fault) => Some((fault.error, fault.lasts.is_some())),
             _ => None,
         };
-        (0..150).flat_map(|seed| steps(seed, seed % 50, subject)).filter_map(refusal).collect()
+        (0..150).flat_map(|seed| steps(seed, seed, subject)).filter_map(refusal).collect()
     };
     let mut subject = subject(&[Produce, EndTxn], "");
     subject.profile.impossible_errors = vec![(Produce, NotEnoughReplicas), (EndTxn, InvalidProducerEpoch)];
