@@ -145,6 +145,7 @@ pub use evidence::summary::Lineage;
 pub use examples::{Example, example};
 pub use formats::jsonl::{read_recording, write_recording, write_recording_to};
 pub use formats::recorded::{CheckedHistory, Model, Options, check_recorded_history};
+pub use formats::repeated_metadata::PartitionLists;
 pub use guarantees::convergence::converged;
 pub use history_checks::{NOT_ON_THE_WIRE, check_history, check_history_and_count, check_plain_log};
 pub use index::Index;

@@ -83,6 +83,8 @@ pub(crate) struct Surroundings {
     followers: LeanMap<NodeId, bool>,
     /// The committed voters and all that may replace them. Empty while the voters are the configured ones.
     possible_voters: Vec<VoterList>,
+    /// Increases with each change that can affect a deadline.
+    pub(crate) version: u64,
 }
 
 impl Surroundings {
@@ -130,6 +132,7 @@ impl Surroundings {
 
     /// `node` follows `leader` in the quorum.
     pub(crate) fn controller_found(&mut self, node: NodeId, leader: NodeId) {
+        self.version += 1;
         self.followers.insert(node, self.active_controller.is_none_or(|active| active == leader));
     }
 
@@ -140,8 +143,10 @@ impl Surroundings {
 
     /// The controller committed a change of a partition.
     pub(crate) fn registered(&mut self) {
-        self.may_elect = self.active_controller.is_some_and(|node| self.conditions().down.contains(&node))
+        let may_elect = self.active_controller.is_some_and(|node| self.conditions().down.contains(&node))
             || self.is_controller_leaving();
+        self.version += u64::from(may_elect != self.may_elect);
+        self.may_elect = may_elect;
     }
 
     /// Whether brokers may have to wait for a new controller to get the latest metadata.
@@ -169,6 +174,7 @@ impl Surroundings {
     }
 
     pub(crate) fn throttled(&mut self, at: SimTime, broker: NodeId) {
+        self.version += 1;
         self.throttled_at.insert(broker, at);
     }
 
@@ -207,6 +213,7 @@ impl Surroundings {
     }
 
     fn begin(&mut self, at: SimTime, calm_since: SimTime, conditions: Conditions) {
+        self.version += 1;
         let former = std::mem::replace(&mut self.now, Period { conditions, calm_since, until: None });
         if self.past.len() == REMEMBERED {
             self.past.pop_front();

@@ -3,6 +3,7 @@
 use broker_types::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicIdPartition};
 pub use checker_histories::Outcome;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// Nanoseconds of simulated time, or of any clock that all sessions share.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize)]
@@ -303,12 +304,23 @@ pub struct ProducerIdRequest {
 pub struct MetadataRead {
     /// The broker that answered.
     pub broker: NodeId,
-    /// All partitions of the topics in the response.
-    pub partitions: Vec<PartitionRead>,
+    /// All partitions of the topics in the response. Equal responses share this list.
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    pub partitions: Arc<[PartitionRead]>,
+    /// Only in a file: an earlier operation with the same partitions, which this one then leaves out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) same_as: Option<OpId>,
+}
+
+impl MetadataRead {
+    #[must_use]
+    pub fn new(broker: NodeId, partitions: Arc<[PartitionRead]>) -> Self {
+        MetadataRead { broker, partitions, same_as: None }
+    }
 }
 
 /// One partition in a Metadata response.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct PartitionRead {
     pub partition: TopicIdPartition,
     pub leader_epoch: LeaderEpoch,
@@ -343,7 +355,7 @@ pub enum ConfigAsk {
 }
 
 /// The operations of a run. The operations of one session are in the order in which it invoked them.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct History {
     pub ops: Vec<Op>,
 }

@@ -1,5 +1,6 @@
 //! Reads and writes histories as JSON lines, one operation per line. The first line may be `{"context": {...}}`.
 
+use super::repeated_metadata::EarlierResponses;
 use crate::evidence::context::Context;
 use crate::evidence::history::{History, Op, OpId, OpKind, SessionId, SimTime};
 use broker_types::lean::{LeanMap, LeanSet};
@@ -18,6 +19,7 @@ struct ContextLine {
 pub fn read_recording(text: &str) -> Result<(Option<Context>, History), String> {
     let mut context = None;
     let mut history = History::default();
+    let mut earlier = EarlierResponses::default();
     let (mut ids, mut values) = (LeanSet::new(), LeanSet::new());
     // For each session, the latest invocation so far.
     let mut latest: LeanMap<SessionId, (SimTime, OpId)> = LeanMap::new();
@@ -33,7 +35,8 @@ pub fn read_recording(text: &str) -> Result<(Option<Context>, History), String> 
             context = Some(read.context);
             continue;
         }
-        let op: Op = serde_json::from_str(line).map_err(|error| wrong(error.to_string()))?;
+        let mut op: Op = serde_json::from_str(line).map_err(|error| wrong(error.to_string()))?;
+        earlier.complete(&mut op).map_err(wrong)?;
         if op.returned.is_some_and(|returned| returned < op.invoked) {
             return Err(wrong(format!("operation {} returned before it was invoked", op.id.0)));
         }
@@ -111,10 +114,12 @@ pub fn write_recording(context: &Context, history: &History) -> String {
 pub fn write_recording_to(context: &Context, history: &History, file: &mut dyn std::io::Write) -> std::io::Result<()> {
     let mut text = Vec::new();
     write_line(&ContextLine { context: context.clone() }, &mut text);
-    for ops in history.ops.chunks(128) {
-        file.write_all(&text)?;
-        text.clear();
-        ops.iter().for_each(|op| write_line(op, &mut text));
+    for op in history.stored_ops() {
+        write_line(&*op, &mut text);
+        if text.len() >= 1 << 16 {
+            file.write_all(&text)?;
+            text.clear();
+        }
     }
     file.write_all(&text)
 }

@@ -3,3 +3,4 @@
 pub(crate) mod jepsen_kafka;
 pub(crate) mod jsonl;
 pub(crate) mod recorded;
+pub(crate) mod repeated_metadata;

@@ -35,7 +35,7 @@ impl SeenLeaders {
         let mut all: LeanMap<_, _> = index.partitions.iter().map(|(id, view)| (*id, Self::of(index, view))).collect();
         for at in &index.metadata {
             let OpKind::Metadata(metadata) = &index.op(*at).kind else { continue };
-            for read in &metadata.partitions {
+            for read in &*metadata.partitions {
                 if let Some(leaders) = all.get_mut(&read.partition) {
                     leaders.nodes.extend(read.leader);
                     leaders.epochs.insert(read.leader_epoch);

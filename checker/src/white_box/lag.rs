@@ -36,7 +36,7 @@ impl WhiteBox {
             Received::Answer(Answer::Group { .. } | Answer::Groups(_)) => DESCRIBED_STATE,
             _ => return None,
         };
-        let homes = self.partitions.sets.iter().filter(|set| set.coordinator == Some(CoordinatorKind::Group));
+        let homes = self.partitions.all().iter().filter(|set| set.coordinator == Some(CoordinatorKind::Group));
         let mut states = homes.filter_map(|set| set.lineage.find(call.broker)?.past.bounds.since(call.sent)).flatten();
         states.any(|state| state.leads_from > Some(state.high_watermark)).then_some(check)
     }

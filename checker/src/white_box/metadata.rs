@@ -18,7 +18,7 @@ impl WhiteBox {
             Observation::TopicDeleted(fact) => {
                 self.registrations.topic_deleted(fact);
                 self.pending_offsets.deleted_topics.extend(self.ctx.topics.get(&fact.topic).cloned());
-                let deleted = partitions.sets.iter_mut().filter(|set| set.id().topic == fact.topic);
+                let deleted = partitions.all_mut().iter_mut().filter(|set| set.id().topic == fact.topic);
                 deleted.for_each(ReplicaSet::deleted);
             }
             Observation::BrokerRegistered(fact) => {
@@ -49,6 +49,7 @@ impl WhiteBox {
         {
             self.reassignments.partition_changed(source, &mut self.findings, fact);
             let older_metadata = self.partitions.get(TopicIdPartition::METADATA).highest_watermark;
+            self.partitions.registered_after = older_metadata;
             let set = self.partitions.get(fact.partition);
             self.proposals.partition_changed(source, &mut self.findings, set, &change);
             self.eligible.partition_changed(source, &mut self.findings, set, fact);
@@ -103,7 +104,7 @@ impl WhiteBox {
             Observation::QuorumFollower(QuorumFollower { epoch, leader }) => {
                 self.quorum.has_leader(source, out, *epoch, *leader);
                 if self.surroundings.is_searching(node) {
-                    for set in &mut partitions.sets {
+                    for set in partitions.all_mut() {
                         set.check_progress(&self.ctx, &self.surroundings, at, out);
                         set.found_controller(node, at);
                     }

@@ -124,6 +124,7 @@ impl WhiteBox {
 
     /// The context, to add topics as they are created.
     pub fn context_mut(&mut self) -> &mut Context {
+        self.recovery.scan_all_next();
         &mut self.ctx
     }
 
@@ -321,7 +322,7 @@ impl WhiteBox {
     }
 
     fn check_progress(&mut self, at: SimTime) {
-        for set in &mut self.partitions.sets {
+        for set in self.partitions.all_mut() {
             set.check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
         }
     }
@@ -387,7 +388,7 @@ impl WhiteBox {
         self.queries.node_down(at, node, &mut self.partitions);
         self.deposed.node_down(node);
         self.surroundings.process_ended(node);
-        for set in &mut self.partitions.sets {
+        for set in self.partitions.all_mut() {
             set.node_down(node, at);
         }
     }
@@ -409,7 +410,7 @@ impl WhiteBox {
             self.calm.disk_failed(node);
         }
         self.ctx.losses.push(Loss { node, at, kind });
-        for set in self.partitions.sets.iter_mut().filter(|set| is_hit(set.id())) {
+        for set in self.partitions.all_mut().iter_mut().filter(|set| is_hit(set.id())) {
             let rules = self.ctx.rules(set.id());
             if kind == LossKind::PowerLoss {
                 set.lineage.terms.lost_power(node);
@@ -487,7 +488,7 @@ impl WhiteBox {
     #[must_use]
     pub fn ledger(&self) -> Vec<LedgerEntry> {
         let mut ledger = Vec::new();
-        self.partitions.sets.iter().for_each(|set| set.list_losses(&self.ctx, &mut ledger));
+        self.partitions.all().iter().for_each(|set| set.list_losses(&self.ctx, &mut ledger));
         self.coordinator_losses.list(&self.partitions.homes, &mut ledger);
         ledger.extend_from_slice(&self.retries);
         ledger.extend_from_slice(self.coordinators.transactions.ended_late());
@@ -499,7 +500,7 @@ impl WhiteBox {
     #[must_use]
     pub fn lineage(&self) -> Lineage {
         let ledger = self.ledger();
-        let sets = self.partitions.sets.iter().filter(|set| set.id() != TopicIdPartition::METADATA);
+        let sets = self.partitions.all().iter().filter(|set| set.id() != TopicIdPartition::METADATA);
         let has_lost = ledger.iter().any(|entry| entry.reason.loses_committed());
         Lineage {
             partitions: sets.filter_map(|set| Some((set.id(), set.lineage.summary(set.id(), &ledger)?))).collect(),
@@ -510,7 +511,7 @@ impl WhiteBox {
     /// The losses of [`Self::ledger`] as periods in which whole partitions are excused, for [`Context::excuses`].
     #[must_use]
     pub fn excuses(&self) -> BTreeMap<TopicIdPartition, Vec<Excuse>> {
-        let mut excuses: BTreeMap<_, _> = self.partitions.sets.iter().map(|set| (set.id(), Vec::new())).collect();
+        let mut excuses: BTreeMap<_, _> = self.partitions.all().iter().map(|set| (set.id(), Vec::new())).collect();
         for (partition, excuse) in self.ledger().iter().filter_map(LedgerEntry::as_excuse) {
             excuses.entry(partition).or_default().push(excuse);
         }
@@ -531,7 +532,7 @@ impl WhiteBox {
         }
         self.eligible.finish(&self.ctx, &mut self.findings);
         self.registrations.finish(&self.ctx, &mut self.findings, &end.images);
-        for set in &self.partitions.sets {
+        for set in self.partitions.all() {
             set.count(&mut self.findings);
         }
         if self.partitions.is_over_budget {

@@ -9,7 +9,9 @@ impl WhiteBox {
     /// The controller committed new settings of a partition. Each broker may use the former `min.insync.replicas` until
     /// [`Self::rules_applied`].
     pub fn rules_changed(&mut self, at: SimTime, partition: TopicIdPartition, rules: PartitionRules) {
-        self.check_progress(at);
+        if self.partitions.find(partition).is_some() {
+            self.partitions.get(partition).check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
+        }
         let former = self.ctx.partitions.insert(partition, rules).map(|former| former.min_isr);
         if let Some(former) = former.filter(|former| *former != rules.min_isr) {
             self.ctx.former_min_isr.extend(self.ctx.nodes.keys().map(|node| (partition, *node, former)));

@@ -10,6 +10,7 @@ use broker_types::{CoordinatorKind, NodeId, Observation};
 impl WhiteBox {
     /// Reports the state of all processes and links. Recoveries have deadlines only after the first report.
     pub fn health_reported(&mut self, at: SimTime, health: &Health) {
+        self.recovery.note_changes(at, &mut self.partitions);
         let known = Known { ctx: &self.ctx, around: &self.surroundings, sets: &self.partitions, calm: &self.calm };
         self.recovery.health_reported(known, &mut self.findings, at, health);
     }
@@ -28,6 +29,7 @@ impl WhiteBox {
     }
 
     pub(super) fn observe_recovery(&mut self, at: SimTime, node: NodeId, incarnation: u32, fact: &Observation) {
+        self.recovery.note_changes(at, &mut self.partitions);
         let known = Known { ctx: &self.ctx, around: &self.surroundings, sets: &self.partitions, calm: &self.calm };
         let source = Source { ctx: &self.ctx, at, node, incarnation };
         self.recovery.observe(known, source, &mut self.findings, fact);

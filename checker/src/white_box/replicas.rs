@@ -44,8 +44,8 @@ impl WhiteBox {
                 if set.is_registered_leader(node) {
                     set.progressed(&self.ctx, &self.surroundings, at, out);
                 }
-                if fact.partition == TopicIdPartition::METADATA && fact.high_watermark < set.highest_watermark {
-                    partitions.sets.iter_mut().for_each(|set| set.replayed(node, fact.high_watermark, at));
+                if fact.partition == TopicIdPartition::METADATA && fact.high_watermark < partitions.registered_after {
+                    partitions.all_mut().iter_mut().for_each(|set| set.replayed(node, fact.high_watermark, at));
                 }
             }
             Observation::Acknowledged(fact) => {

@@ -114,7 +114,7 @@ impl WhiteBox {
     fn reading_from(&mut self, key: &ShareKey, offset: Offset) {
         let size = || {
             self.partitions
-                .sets
+                .all()
                 .iter()
                 .filter(|set| set.id().topic == key.partition.topic)
                 .map(|set| set.id().partition as usize + 1)

@@ -60,7 +60,7 @@ impl WhiteBox {
     /// The value of [`Context::idle_below`](crate::Context::idle_below).
     #[must_use]
     pub fn idle_offsets(&self) -> BTreeMap<TopicIdPartition, Offset> {
-        let ids = self.partitions.sets.iter().map(|set| set.id());
+        let ids = self.partitions.all().iter().map(|set| set.id());
         let offsets = ids.filter_map(|id| Some((id, self.idle_below(id, self.latest)?)));
         self.ctx.producer_expiration_ms.map(|_limit| offsets.collect()).unwrap_or_default()
     }

@@ -22,7 +22,7 @@ pub struct Hit {
     /// A log directory, counted from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub directory: Option<u32>,
-    /// The operation of the disk that has fired it: `after a rename to /data/a`.
+    /// The operation of the disk or the message between services that has fired it: `after a rename to /data/a`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub point: Option<String>,
     /// The longest time that a slow link or a slow disk adds to one packet or operation.

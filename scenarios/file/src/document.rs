@@ -4,10 +4,8 @@
 
 use crate::grammar::scenario::Scenario;
 use crate::grammar::values::quantity::SimDuration;
+use broker_types::lean::LeanMap;
 use toml::de::{DeTable, DeValue};
-
-/// Later steps keep their default values, because the whole file is parsed again for each value.
-const MAX_SHORTENED_STEPS: usize = 50;
 
 /// A TOML value.
 #[derive(Clone, PartialEq, Debug)]
@@ -31,6 +29,20 @@ pub struct Field<'a> {
     pub value: &'a Node,
 }
 
+/// New values by their paths. `None` removes a value.
+type Edits = LeanMap<Vec<usize>, Option<Node>>;
+
+/// Whether two scenarios agree in the step, topic, workload or nemesis that contains the value at `path`.
+fn is_entry_equal(section: &str, path: &[usize], [a, b]: [&Scenario; 2]) -> bool {
+    path.get(1).is_some_and(|&index| match section {
+        "step" => a.steps.get(index) == b.steps.get(index),
+        "topic" => a.topics.get(index) == b.topics.get(index),
+        "workload" => a.workloads.get(index) == b.workloads.get(index),
+        "nemesis" => a.nemesis.get(index) == b.nemesis.get(index),
+        _ => false,
+    })
+}
+
 impl Node {
     /// The document with all fields.
     pub fn full(scenario: &Scenario) -> Node {
@@ -47,28 +59,71 @@ impl Node {
         Node::shortened(scenario, |_| false)
     }
 
+    /// The file is parsed a few times for each key of the grammar, and not for each step, topic or workload.
     pub(crate) fn shortened(scenario: &Scenario, is_kept: impl Fn(&Field<'_>) -> bool) -> Node {
         let full = Node::full(scenario);
-        let mut short = full.clone();
         // A file does not name the broker.
         let mut scenario = scenario.clone();
         scenario.disk.model = scenario.chosen_disk_model();
         scenario.cluster.software = super::Cluster::default().software;
-        let is_late = |field: &Field<'_>| field.section == "step" && field.path.get(1) >= Some(&MAX_SHORTENED_STEPS);
-        for field in full.fields().iter().rev().filter(|field| !is_late(field) && !is_kept(field)) {
-            let time = field.value.time().filter(|time| time.0.as_secs() > 0 && time.0.subsec_nanos() > 0);
-            // The `Debug` form of a duration is exact.
-            let in_seconds = time.map(|time| Some(Node::Text(format!("{:?}", time.0))));
-            for value in [None].into_iter().chain(in_seconds) {
-                let mut changed = short.clone();
-                changed.set(&field.path, value);
-                if changed.scenario().as_ref() == Some(&scenario) {
-                    short = changed;
-                    break;
+
+        let mut groups = LeanMap::<Vec<&str>, Vec<Field<'_>>>::new();
+        let mut order = Vec::new();
+        for field in full.fields().into_iter().rev().filter(|field| !is_kept(field)) {
+            let Some(keys) = full.keys(&field.path) else { continue };
+            order.extend((!groups.contains_key(&keys)).then(|| keys.clone()));
+            groups.entry(keys).or_default().push(field);
+        }
+
+        let mut edits = Edits::new();
+        let read = |edits: &Edits, more: &Edits| full.edited(&mut Vec::new(), [edits, more]).scenario();
+        for fields in order.iter().map(|keys| &groups[keys]) {
+            for shorten in [|_: &Node| Some(None), |value: &Node| value.in_seconds().map(Some)] {
+                let left = fields.iter().filter(|field| !edits.contains_key(&field.path));
+                let mut more: Edits =
+                    left.filter_map(|field| Some((field.path.clone(), shorten(field.value)?))).collect();
+                let Some(changed) = (!more.is_empty()).then(|| read(&edits, &more)).flatten() else { continue };
+                if changed != scenario {
+                    more.retain(|path, _| is_entry_equal(fields[0].section, path, [&changed, &scenario]));
+                    if more.is_empty() || read(&edits, &more).as_ref() != Some(&scenario) {
+                        continue;
+                    }
                 }
+                edits.extend(more);
             }
         }
-        short
+        full.edited(&mut Vec::new(), [&edits, &Edits::new()])
+    }
+
+    /// The keys that lead to a value. `None` for an item of a list, which cannot be left out.
+    fn keys(&self, path: &[usize]) -> Option<Vec<&str>> {
+        let [index, rest @ ..] = path else { return Some(Vec::new()) };
+        let (key, value) = &self.children()[*index];
+        let is_item = rest.is_empty() && matches!(self, Node::List(_));
+        (!is_item).then_some([vec![key.as_str()], value.keys(rest)?].concat())
+    }
+
+    /// A copy of the value at `path`, with the edits within it.
+    fn edited(&self, path: &mut Vec<usize>, edits: [&Edits; 2]) -> Node {
+        let children = self.children().iter().enumerate().filter_map(|(index, (key, value))| {
+            path.push(index);
+            let edit = edits.iter().find_map(|edits| edits.get(path).cloned());
+            let value = edit.unwrap_or_else(|| Some(value.edited(path, edits)));
+            path.pop();
+            Some((key.clone(), value?))
+        });
+        match self {
+            Node::Table(_) => Node::Table(children.collect()),
+            Node::List(_) => Node::List(children.collect()),
+            Node::Text(_) | Node::Literal(_) => self.clone(),
+        }
+    }
+
+    /// `None` unless the value is a long time that is not a whole number of seconds.
+    fn in_seconds(&self) -> Option<Node> {
+        let time = self.time().filter(|time| time.0.as_secs() > 0 && time.0.subsec_nanos() > 0)?;
+        // The `Debug` form of a duration is exact.
+        Some(Node::Text(format!("{:?}", time.0)))
     }
 
     fn of_table(table: &DeTable<'_>, text: &str) -> Node {

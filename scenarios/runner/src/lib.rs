@@ -17,6 +17,7 @@ pub mod observers;
 pub mod partition_rules;
 pub mod phases;
 pub mod planted_bugs;
+mod rounds;
 pub mod time_limits;
 #[cfg(unix)]
 pub mod torture;

@@ -23,9 +23,9 @@ pub(crate) struct Link {
     load: u64,
     /// The most nanoseconds that load and packet loss have added to the latency while the link had no fault.
     pub(crate) longest_delay: u64,
-    /// Whether any of the following lists is not empty.
+    /// Whether the link has any fault.
     faulty: bool,
-    blocked: Vec<FaultId>,
+    is_blocked: bool,
     slow: Vec<(FaultId, DurationRange)>,
     lossy: Vec<(FaultId, u32)>,
     throttled: Vec<(FaultId, u64)>,
@@ -49,38 +49,33 @@ impl Link {
             load: 0,
             longest_delay: 0,
             faulty: false,
-            blocked: Vec::new(),
+            is_blocked: false,
             slow: Vec::new(),
             lossy: Vec::new(),
             throttled: Vec::new(),
         }
     }
 
-    pub(crate) fn clear_faults(&mut self) {
+    /// Replaces the faults of this link.
+    pub(crate) fn set_faults(&mut self, faults: impl Iterator<Item = (FaultId, LinkFault)>) {
         self.faulty = false;
-        self.blocked.clear();
+        self.is_blocked = false;
         self.slow.clear();
         self.lossy.clear();
         self.throttled.clear();
-    }
-
-    pub(crate) fn add_fault(&mut self, id: FaultId, fault: LinkFault) {
-        self.faulty = true;
-        match fault {
-            LinkFault::Block => self.blocked.push(id),
-            LinkFault::Slow(by) => self.slow.push((id, by)),
-            LinkFault::Lossy(ppm) => self.lossy.push((id, ppm)),
-            LinkFault::Throttle(rate) => self.throttled.push((id, rate)),
+        for (id, fault) in faults {
+            self.faulty = true;
+            match fault {
+                LinkFault::Block => self.is_blocked = true,
+                LinkFault::Slow(by) => self.slow.push((id, by)),
+                LinkFault::Lossy(ppm) => self.lossy.push((id, ppm)),
+                LinkFault::Throttle(rate) => self.throttled.push((id, rate)),
+            }
         }
     }
 
     pub(crate) fn is_blocked(&self) -> bool {
-        !self.blocked.is_empty()
-    }
-
-    /// The faults that block this link.
-    pub(crate) fn blockers(&self) -> &[FaultId] {
-        &self.blocked
+        self.is_blocked
     }
 
     /// The arrival time of `len` bytes sent now, ignoring faults that block the link. `rto` is the retransmission

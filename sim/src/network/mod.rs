@@ -46,7 +46,7 @@ use crate::trace::Trace;
 use broker_types::lean::LeanMap;
 use connection::{Conn, Kernel};
 use dial::ListenQueue;
-use link::Link;
+use link::{Link, LinkFault};
 use rand_chacha::ChaCha8Rng;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -146,8 +146,8 @@ pub(crate) struct Net {
     seed: Seed,
     pub(crate) hosts: Vec<NetHost>,
     pub(crate) names: LeanMap<String, HostId>,
-    /// Indexed by sender, then by receiver.
-    links: Vec<Vec<Link>>,
+    /// Indexed by sender, then by receiver. A link exists from its first use on.
+    links: Vec<Vec<Option<Box<Link>>>>,
     faults: LeanMap<FaultId, NetworkFault>,
     /// Connections by slot. A slot is free again when both processes have dropped both halves.
     pub(crate) conns: Vec<Option<Box<Conn>>>,
@@ -279,6 +279,14 @@ impl NetworkCore {
     }
 }
 
+fn faults_on(
+    faults: &LeanMap<FaultId, NetworkFault>,
+    from: HostId,
+    to: HostId,
+) -> impl Iterator<Item = (FaultId, LinkFault)> {
+    faults.iter().filter_map(move |(id, fault)| Some((*id, fault.on_link(from, to)?)))
+}
+
 impl Net {
     fn add_host(&mut self, id: HostId, name: &str, ip: Ipv4Addr) {
         assert_eq!(id.index(), self.hosts.len(), "hosts are numbered in order");
@@ -291,38 +299,48 @@ impl Net {
             loopback: self.seed.stream(&format!("network/loopback/{name}")),
         });
         self.names.insert(name.to_owned(), id);
-        let names: Vec<String> = self.hosts.iter().map(|host| host.name.clone()).collect();
-        let link = |from: &str, to: &str| Link::new(self.seed, from, to, self.config.link.clone());
-        for (index, row) in self.links.iter_mut().enumerate() {
-            row.push(link(&names[index], name));
-        }
-        let row = names.iter().map(|to| link(name, to)).collect();
-        self.links.push(row);
-        self.apply_faults();
+        self.links.push(Vec::new());
     }
 
+    /// `None` if one of the hosts does not exist.
     pub(crate) fn link(&mut self, from: HostId, to: HostId) -> Option<&mut Link> {
-        self.links.get_mut(from.index())?.get_mut(to.index())
+        let (sender, receiver) = (self.hosts.get(from.index())?, self.hosts.get(to.index())?);
+        let row = &mut self.links[from.index()];
+        if row.len() <= to.index() {
+            row.resize_with(to.index() + 1, || None);
+        }
+        Some(row[to.index()].get_or_insert_with(|| {
+            let mut link = Link::new(self.seed, &sender.name, &receiver.name, self.config.link.clone());
+            link.set_faults(faults_on(&self.faults, from, to));
+            Box::new(link)
+        }))
+    }
+
+    /// The faults that block packets from one host to another.
+    fn blockers(&self, from: HostId, to: HostId) -> impl Iterator<Item = FaultId> {
+        faults_on(&self.faults, from, to).filter(|(_, fault)| *fault == LinkFault::Block).map(|(id, _)| id)
     }
 
     /// Whether a fault blocks packets from one host to another.
     pub(crate) fn is_blocked(&self, from: HostId, to: HostId) -> bool {
-        from != to && self.links[from.index()][to.index()].is_blocked()
+        match self.links[from.index()].get(to.index()) {
+            Some(Some(link)) => link.is_blocked(),
+            _ => self.blockers(from, to).next().is_some(),
+        }
     }
 
     /// Counts an effect for each fault that blocks this direction.
     pub(crate) fn count_blocked(&self, from: HostId, to: HostId, effect: &'static str, by: u64) {
-        for id in self.links[from.index()][to.index()].blockers() {
-            lock(&self.effects).count(*id, effect, by);
+        for id in self.blockers(from, to) {
+            lock(&self.effects).count(id, effect, by);
         }
     }
 
     /// Counts an effect once for each fault that blocks at least one direction.
     pub(crate) fn count_cut(&self, a: HostId, b: HostId, effect: &'static str) {
-        let way = |from: HostId, to: HostId| self.links[from.index()][to.index()].blockers();
-        let back = way(b, a).iter().filter(|id| !way(a, b).contains(id));
-        for id in way(a, b).iter().chain(back) {
-            lock(&self.effects).count(*id, effect, 1);
+        let back = self.blockers(b, a).filter(|id| self.blockers(a, b).all(|other| other != *id));
+        for id in self.blockers(a, b).chain(back) {
+            lock(&self.effects).count(id, effect, 1);
         }
     }
 
@@ -332,10 +350,7 @@ impl Net {
             let loopback = self.config.loopback;
             return SimTime(now.0 + loopback.draw_nanos(&mut self.hosts[from.index()].loopback));
         }
-        let rto = self.config.retransmission_timeout;
-        let arrival = self.links[from.index()][to.index()].transit(now, len, rto, &self.effects);
-        self.report_delay(from, to);
-        arrival
+        self.send(from, to, |link, rto, effects| link.transit(now, len, rto, effects))
     }
 
     /// Like `transit`, for bytes that are sent at a later time `then`. Returns the times of departure and arrival.
@@ -343,44 +358,41 @@ impl Net {
         if from == to {
             return (then, self.transit(then, from, to, len));
         }
-        let rto = self.config.retransmission_timeout;
-        let times = self.links[from.index()][to.index()].transit_later(then, len, rto, &self.effects);
-        self.report_delay(from, to);
-        times
+        self.send(from, to, |link, rto, effects| link.transit_later(then, len, rto, effects))
     }
 
-    fn report_delay(&mut self, from: HostId, to: HostId) {
-        let Some(listener) = &self.on_delay else { return };
-        let delay = self.links[from.index()][to.index()].longest_delay;
-        if delay > self.longest_delay {
-            self.longest_delay = delay;
-            listener(Duration::from_nanos(delay));
+    /// Lets `send` use a link, and reports the longest delay so far.
+    fn send<T>(
+        &mut self,
+        from: HostId,
+        to: HostId,
+        send: impl FnOnce(&mut Link, Duration, &Mutex<EffectCounters>) -> T,
+    ) -> T {
+        self.link(from, to);
+        let link = self.links[from.index()][to.index()].as_mut().expect("both hosts exist");
+        let result = send(link, self.config.retransmission_timeout, &self.effects);
+        if let Some(listener) = &self.on_delay
+            && link.longest_delay > self.longest_delay
+        {
+            self.longest_delay = link.longest_delay;
+            listener(Duration::from_nanos(link.longest_delay));
         }
-    }
-
-    fn apply_faults(&mut self) {
-        for (from, row) in self.links.iter_mut().enumerate() {
-            for (to, link) in row.iter_mut().enumerate() {
-                link.clear_faults();
-                for (id, fault) in &self.faults {
-                    if let Some(on_link) = fault.on_link(HostId(from as u32), HostId(to as u32)) {
-                        link.add_fault(*id, on_link);
-                    }
-                }
-            }
-        }
+        result
     }
 
     fn faults_changed(&mut self, now: SimTime, wakes: &mut Wakes) {
         // Apply timeouts that have already passed before the faults change.
         self.give_up_due(now);
-        let rates: Vec<Option<u64>> = self.links.iter().flatten().map(Link::rate).collect();
-        self.apply_faults();
-        let hosts = self.hosts.len() as u32;
-        for (index, before) in (0..).zip(rates) {
-            if let Some(before) = before {
-                self.speed_up(now, (HostId(index / hosts), HostId(index % hosts)), before, wakes);
+        let mut faster = Vec::new();
+        for (from, row) in (0..).map(HostId).zip(&mut self.links) {
+            for (to, link) in (0..).map(HostId).zip(row).filter_map(|(to, link)| Some((to, link.as_mut()?))) {
+                let before = link.rate();
+                link.set_faults(faults_on(&self.faults, from, to));
+                faster.extend(before.filter(|_rate| link.rate() != before).map(|rate| ((from, to), rate)));
             }
+        }
+        for (ends, before) in faster {
+            self.speed_up(now, ends, before, wakes);
         }
         self.sweep(now, wakes);
     }

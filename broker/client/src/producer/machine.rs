@@ -130,6 +130,8 @@ pub(crate) struct Machine<T> {
     identity: Identity,
     topics: LeanMap<TopicName, Unassigned<T>>,
     partitions: LeanMap<TopicPartition, Partition<T>>,
+    /// The partitions without a batch or a wait. They only keep their sequence numbers, so no poll visits them.
+    idle: LeanMap<TopicPartition, Partition<T>>,
     /// The used buffer memory in bytes, at most `buffer_memory`.
     buffered: usize,
     requests: LeanMap<u64, Sent>,
@@ -157,6 +159,7 @@ impl<T> Machine<T> {
             identity,
             topics: LeanMap::new(),
             partitions: LeanMap::new(),
+            idle: LeanMap::new(),
             buffered: 0,
             requests: LeanMap::new(),
             next_request: 0,
@@ -257,7 +260,8 @@ impl<T> Machine<T> {
 
     /// Adds a record to the latest batch of its partition. Returns whether that started or filled a batch.
     fn add(&mut self, now: MonoTime, partition: TopicPartition, record: Record, size: usize, receipt: T) -> bool {
-        let queue = &mut self.partitions.entry(partition).or_insert_with(Partition::new).queue;
+        let idle = self.idle.remove(&partition);
+        let queue = &mut self.partitions.entry(partition).or_insert_with(|| idle.unwrap_or_else(Partition::new)).queue;
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
         if let Some(newest) = queue.back_mut()
             && newest.size() + size <= self.config.batch_size

@@ -65,7 +65,7 @@ fn check_metadata(index: &Index<'_>, ctx: &Context, excuse: Option<Reason>) -> C
     for at in &index.metadata {
         let OpKind::Metadata(read) = &index.op(*at).kind else { continue };
         let mut topics: LeanMap<TopicId, LeanSet<i32>> = LeanMap::new();
-        for one in &read.partitions {
+        for one in &*read.partitions {
             let (subject, epoch) = ((read.broker, one.partition), one.leader_epoch);
             epochs.push(Answer { subject, oldest: epoch, newest: epoch, at: *at });
             topics.entry(one.partition.topic).or_default().insert(one.partition.partition);

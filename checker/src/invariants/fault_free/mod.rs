@@ -123,6 +123,11 @@ impl Calm {
         self.bad_disks.insert(node);
     }
 
+    /// The number of nodes that have had a disk fault.
+    pub(crate) fn bad_disk_count(&self) -> usize {
+        self.bad_disks.len()
+    }
+
     pub(crate) fn has_had_disk_fault(&self, node: NodeId) -> bool {
         self.bad_disks.contains(&node)
     }

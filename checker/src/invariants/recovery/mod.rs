@@ -38,6 +38,18 @@ pub(crate) struct Recovery {
     partitions: partitions::Partitions,
     waits: Waits,
     next_scan: SimTime,
+    /// The partitions that have changed since the last scan, or that had a lagging follower in it.
+    pending: Vec<TopicIdPartition>,
+    /// The state that concerns all partitions, at their last scan. `None` if the next scan has to visit all.
+    scanned_with: Option<SharedState>,
+}
+
+/// While this stays the same, the deadlines of a partition change only with that partition.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct SharedState {
+    surroundings: u64,
+    bad_disks: usize,
+    partitions: u32,
 }
 
 /// What the other checks know about the cluster.
@@ -69,6 +81,7 @@ impl Recovery {
             Observation::CoordinatorUnloaded(fact) => (fact.kind, fact.partition, false),
             _ => {
                 if self.observe_quorum(source, out, fact) || self.observe_broker(source, out, fact) {
+                    self.scan_all_next();
                     self.scan(known, out, source.at, None);
                 } else if let Some(partition) = self.observe_partition(source, out, fact) {
                     self.scan(known, out, source.at, Some(partition));
@@ -110,17 +123,35 @@ impl Recovery {
             }
         }
         self.availability.change(at, health);
+        self.scan_all_next();
         self.scan(known, out, at, None);
+    }
+
+    /// Something has changed that can affect the deadlines of any partition.
+    pub(crate) fn scan_all_next(&mut self) {
+        self.scanned_with = None;
+    }
+
+    /// Call this before anything that can cause a scan.
+    pub(crate) fn note_changes(&mut self, at: SimTime, sets: &mut Partitions) {
+        if at >= self.next_scan {
+            match sets.take_changes() {
+                Some(changed) => self.pending.extend(changed),
+                None => self.scan_all_next(),
+            }
+        }
     }
 
     pub(crate) fn message_held(&mut self, a: NodeId, b: NodeId, until: SimTime) {
         self.availability.message_held(a, b, until);
         self.next_scan = SimTime::default();
+        self.scan_all_next();
     }
 
     pub(crate) fn node_stopping(&mut self, node: NodeId) {
         self.availability.stopping(node);
         self.next_scan = SimTime::default();
+        self.scan_all_next();
     }
 
     pub(crate) fn node_started(&mut self, node: NodeId) {
@@ -129,6 +160,7 @@ impl Recovery {
         self.partitions.restarted(node);
         self.end_roles(node);
         self.next_scan = SimTime::default();
+        self.scan_all_next();
     }
 
     /// The roles of a broker end with its process, so it cannot be late in giving one up.
@@ -179,10 +211,14 @@ impl Recovery {
         }
     }
 
-    /// Updates the deadlines of one partition, or updates and checks all deadlines.
+    /// Updates the deadlines of one partition, or updates those that may have changed, and checks all.
     fn scan(&mut self, known: Known<'_>, out: &mut Findings, at: SimTime, only: Option<TopicIdPartition>) {
+        let mut due = Vec::new();
+        let mut scanned_with = None;
         if only.is_none() {
             self.next_scan = after(at, SCAN_INTERVAL);
+            due = std::mem::take(&mut self.pending);
+            scanned_with = self.scanned_with.take();
         }
         let Some(limits) = Limits::of(known.ctx) else { return self.waits.cancel_all(&|_| true) };
         // No deadline applies while the cluster boots.
@@ -202,7 +238,18 @@ impl Recovery {
 
         self.scan_quorum(scan);
         self.scan_brokers(scan);
-        for partition in self.partitions.ids() {
+        self.scanned_with = Some(SharedState {
+            surroundings: known.around.version,
+            bad_disks: known.calm.bad_disk_count(),
+            partitions: self.partitions.count(),
+        });
+        if scanned_with != self.scanned_with {
+            due = self.partitions.ids();
+        }
+        // A second visit at the same time would take a follower for a lagging one.
+        due.sort_unstable();
+        due.dedup();
+        for partition in due {
             self.scan_partition(scan, partition);
         }
         self.waits.check(known.ctx, out, at);

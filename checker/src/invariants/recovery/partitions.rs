@@ -192,6 +192,7 @@ impl Recovery {
         self.scan_isr(scan, &mut partition, set, partitions);
         self.scan_coordinator(scan, &mut partition, set, partitions);
         self.scan_preferred_leader(scan, &partition);
+        self.pending.extend((!partition.lagging.is_empty()).then_some(id));
         self.partitions.all.insert(id, partition);
     }
 

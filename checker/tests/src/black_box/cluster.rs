@@ -113,14 +113,17 @@ pub(super) const MUTATIONS: &[(&str, &str, Mutation)] = &[
         });
         let Some((at, _, partition, epoch)) = before.copied() else { return false };
         let OpKind::Metadata(read) = &mut history.ops[at].kind else { return false };
-        let one = read.partitions.iter_mut().find(|one| one.partition == partition).expect("it was reported");
+        let one = std::sync::Arc::make_mut(&mut read.partitions)
+            .iter_mut()
+            .find(|one| one.partition == partition)
+            .expect("it was reported");
         (one.leader_epoch, one.leader) = (LeaderEpoch(epoch.0 + 100), None);
         true
     }),
     ("metadata-answers", "a leader epoch has two leaders", |history| {
         let mut led: BTreeSet<(TopicIdPartition, LeaderEpoch)> = BTreeSet::new();
         let reported = kinds(history).filter_map(|(_, kind)| match kind {
-            OpKind::Metadata(read) => Some(&mut read.partitions),
+            OpKind::Metadata(read) => Some(std::sync::Arc::make_mut(&mut read.partitions)),
             _ => None,
         });
         let mut led_again = reported.flatten().filter(|one| one.leader.is_some());
@@ -139,7 +142,7 @@ pub(super) const MUTATIONS: &[(&str, &str, Mutation)] = &[
         });
         let Some(OpKind::Metadata(read)) = again.map(|at| &mut history.ops[at].kind) else { return false };
         let before = read.partitions.len();
-        read.partitions.truncate(1);
+        read.partitions = read.partitions[..1].into();
         before > 1
     }),
     ("config-answers", "a broker returns a configuration that was replaced", |history| {

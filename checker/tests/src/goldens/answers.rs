@@ -14,7 +14,7 @@ fn metadata(broker: i32, reported: &[(i32, i32, Option<i32>)]) -> OpKind {
         leader_epoch: LeaderEpoch(*epoch),
         leader: leader.map(NodeId),
     });
-    OpKind::Metadata(MetadataRead { broker: NodeId(broker), partitions: partitions.collect() })
+    OpKind::Metadata(MetadataRead::new(NodeId(broker), partitions.collect()))
 }
 
 fn config(ask: ConfigAsk, response: Option<&str>) -> OpKind {

@@ -107,7 +107,7 @@ impl Cluster {
                     // In some epochs, the leader's address is unknown.
                     leader: (epoch.0 % 4 != 3).then_some(NodeId(1 + epoch.0 % 3)),
                 });
-                OpKind::Metadata(MetadataRead { broker, partitions: partitions.collect() })
+                OpKind::Metadata(MetadataRead::new(broker, partitions.collect()))
             }
             Of::Config => {
                 let value = known.config.map_or("default".to_owned(), |value| value.to_string());

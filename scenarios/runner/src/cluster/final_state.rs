@@ -180,7 +180,10 @@ pub(crate) fn metadata_ends(cluster: &Cluster) -> impl Iterator<Item = Offset> {
 /// Whether no change of a partition is on its way to a running node.
 pub(crate) fn have_same_partitions(cluster: &Cluster) -> bool {
     let epochs = |image: &ImageEnd| image.partitions.values().map(|known| known.partition_epoch).collect::<Vec<_>>();
-    images(cluster).windows(2).all(|pair| epochs(&pair[0]) == epochs(&pair[1]))
+    // Our broker's image depends only on the offset up to which it has replayed the log.
+    let is_replayed =
+        cluster.shared.behavior().reports_facts() && metadata_ends(cluster).min() == metadata_ends(cluster).max();
+    is_replayed || images(cluster).windows(2).all(|pair| epochs(&pair[0]) == epochs(&pair[1]))
 }
 
 /// The metadata that each running node has replayed.

@@ -71,6 +71,7 @@ impl Faults<'_> {
             Action::SkipTime(skip) => (Interference::Skip(skip.by.0), skip.by.to_string(), Some(skip.by.0)),
             _ => return false,
         };
+        let (_, fired_at) = self.current_message();
         let record = self.record(step, target);
         let hit = &mut self.records[record].hit;
         let of_api = |api: scenarios_file::Api| Some(Messages { api: api.name.to_owned(), ..Messages::default() });
@@ -79,7 +80,10 @@ impl Faults<'_> {
             Action::RefuseRequests(fault) => hit.messages = of_api(fault.api),
             Action::CutConnection(_) | Action::DelayMessage(_) | Action::Rebalance(_) | Action::SkipTime(_) => {}
             Action::BreakConnection(_) | Action::SplitMessage(_) | Action::ShapeInput(_) => {}
-            _ => hit.client = Some(name.map_or(Client::Command, Client::Instance)),
+            _ => {
+                hit.client = Some(name.map_or(Client::Command, Client::Instance));
+                hit.point = (!fired_at.is_empty()).then(|| format!("at a message from {fired_at}"));
+            }
         }
 
         self.records[record].outside = Some(self.cluster.shared.mailbox(|mailbox| {

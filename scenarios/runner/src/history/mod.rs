@@ -56,6 +56,7 @@ struct Inner {
     /// The newest id of each topic that clients got metadata of.
     topics: LeanMap<TopicName, TopicId>,
     polling: Vec<checker::PollingSpan>,
+    partition_lists: checker::PartitionLists,
 }
 
 /// A record that is being sent, with enough data to recognize it when it is read.
@@ -315,7 +316,8 @@ impl Recorder {
                 Some(PartitionRead { partition, leader_epoch: known.leader_epoch?, leader: known.leader })
             })
         });
-        let read = MetadataRead { broker: broker(response.served_by), partitions: partitions.collect() };
+        let partitions = self.with(|inner| inner.partition_lists.share(&Vec::from_iter(partitions)));
+        let read = MetadataRead::new(broker(response.served_by), partitions);
         let _ = self.push(session, invoked, Some(returned), Outcome::Ok, OpKind::Metadata(read));
     }
 

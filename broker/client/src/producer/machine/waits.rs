@@ -12,7 +12,7 @@ use crate::waits::{SHORTEST, wait_of};
 const PRODUCE: &str = "Produce";
 
 impl<T> Machine<T> {
-    /// Call this after each [`Machine::poll`].
+    /// Call this after each [`Machine::poll`]. It also sets the idle partitions aside.
     pub(crate) fn report_waits(&mut self, now: MonoTime, view: &dyn View, report: &dyn Fn(Wait)) {
         let Machine { config, identity, partitions, requests, registration, .. } = self;
         for (name, partition) in partitions {
@@ -56,6 +56,8 @@ impl<T> Machine<T> {
             };
             report(wait_of(Waiter::Producer(name.clone()), awaited, &measured, end));
         }
+        // A partition with a batch always waits for something.
+        self.idle.extend(self.partitions.extract_if(|_, partition| partition.wait.state().is_none()));
     }
 
     /// Notes what has ended the wait for the response to a request with these partitions.

@@ -22,6 +22,7 @@ use broker_types::{
 };
 use broker_wire::records::metadata::{ConfigResource, METADATA_VERSION, MetadataRecord, ProducerIdsRecord};
 use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
 use std::sync::Arc;
 
 /// The cluster after a prefix of the metadata log.
@@ -335,18 +336,20 @@ impl MetadataImage {
     ///
     /// When an index or one of the invariants W-R3, W-R4 and W-R5 is broken.
     pub fn check_invariants(&self) {
-        assert_eq!(self.topics.len(), self.topics_by_name.len(), "topics by id and by name differ");
-        for (name, id) in &self.topics_by_name {
-            assert_eq!(self.topics.get(id).map(|t| &t.name), Some(name), "name {name} has id {id}");
-        }
-        for (resource, values) in &self.configs {
-            assert!(!values.is_empty(), "{resource} has an entry without values");
-        }
-        for topic in self.topics.values() {
-            let indexes: Vec<i32> = topic.partitions.keys().copied().collect();
-            assert_eq!(indexes, (0..topic.partitions.len() as i32).collect::<Vec<_>>(), "{}: a gap", topic.name);
-        }
-        for (id, partition) in self.partitions() {
+        self.check_invariants_since(&mut MetadataImage::default());
+    }
+
+    /// Checks these partitions of a topic.
+    fn check_topic<'a>(
+        &self,
+        topic: &TopicImage,
+        partitions: impl Iterator<Item = (&'a i32, &'a Arc<PartitionRegistration>)>,
+    ) {
+        assert_eq!(self.topics_by_name.get(&topic.name), Some(&topic.id), "name {} has another id", topic.name);
+        let ends = topic.partitions.get_min().zip(topic.partitions.get_max()).map(|(min, max)| (min.0, max.0 + 1));
+        assert_eq!(ends.unwrap_or_default(), (0, topic.partitions.len() as i32), "{}: a gap", topic.name);
+        for (index, partition) in partitions {
+            let id = TopicIdPartition { topic: topic.id, partition: *index };
             partition.check_invariants(id);
             for member in &partition.isr {
                 let active = self.broker(*member).is_some_and(|b| !b.fenced);
@@ -360,15 +363,32 @@ impl MetadataImage {
         }
     }
 
-    /// Checks the invariants, unless everything that they concern is shared with `checked`. Then replaces `checked`.
+    /// Checks the invariants of all that differs from `checked`. Then replaces `checked`.
     pub(crate) fn check_invariants_since(&self, checked: &mut MetadataImage) {
-        let is_same = self.topics.ptr_eq(&checked.topics)
-            && self.topics_by_name.ptr_eq(&checked.topics_by_name)
-            && self.configs.ptr_eq(&checked.configs)
-            && self.brokers.ptr_eq(&checked.brokers);
-        if !is_same {
-            self.check_invariants();
-            checked.clone_from(self);
+        // The state of a broker concerns any partition.
+        if !self.brokers.ptr_eq(&checked.brokers) {
+            checked.topics.clear();
         }
+        assert_eq!(self.topics.len(), self.topics_by_name.len(), "topics by id and by name differ");
+        for (resource, values) in changes(&checked.configs, &self.configs) {
+            assert!(!values.is_empty(), "{resource} has an entry without values");
+        }
+        let none = OrdMap::new();
+        for (id, topic) in changes(&checked.topics, &self.topics) {
+            let former = checked.topics.get(id).map_or(&none, |former| &former.partitions);
+            self.check_topic(topic, changes(former, &topic.partitions));
+        }
+        checked.clone_from(self);
     }
+}
+
+/// The entries of `new` that `old` does not have. The parts that both maps share are skipped.
+fn changes<'a, K: Ord, V: PartialEq>(
+    old: &'a OrdMap<K, V>,
+    new: &'a OrdMap<K, V>,
+) -> impl Iterator<Item = (&'a K, &'a V)> {
+    old.diff(new).filter_map(|item| match item {
+        DiffItem::Add(key, value) | DiffItem::Update { new: (key, value), .. } => Some((key, value)),
+        DiffItem::Remove(..) => None,
+    })
 }

@@ -188,11 +188,7 @@ impl Wire {
             }));
         }
         let session = self.connection(&pending.origin);
-        self.done(
-            session,
-            pending.at,
-            at,
-            OpKind::Metadata(MetadataRead { broker: pending.origin.broker, partitions }),
-        );
+        let read = MetadataRead::new(pending.origin.broker, self.partition_lists.share(&partitions));
+        self.done(session, pending.at, at, OpKind::Metadata(read));
     }
 }

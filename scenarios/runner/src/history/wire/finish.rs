@@ -34,7 +34,7 @@ impl Topics {
     }
 
     /// Returns whether the operation can be judged.
-    fn resolve_all(&self, kind: &mut OpKind) -> bool {
+    fn resolve_all(&self, kind: &mut OpKind, lists: &mut checker::PartitionLists) -> bool {
         match kind {
             OpKind::Send(send) => return self.resolve(&mut send.partition),
             OpKind::Poll(poll) => return self.resolve(&mut poll.partition),
@@ -48,7 +48,11 @@ impl Topics {
             }
             OpKind::Assign(assign) => assign.partitions.retain_mut(|partition| self.resolve(partition)),
             OpKind::Revoke(revoke) => revoke.partitions.retain_mut(|partition| self.resolve(partition)),
-            OpKind::Metadata(read) => read.partitions.retain_mut(|one| self.resolve(&mut one.partition)),
+            OpKind::Metadata(read) => {
+                let mut partitions = read.partitions.to_vec();
+                partitions.retain_mut(|listed| self.resolve(&mut listed.partition));
+                read.partitions = lists.share(&partitions);
+            }
             _ => {}
         }
         true
@@ -100,7 +104,10 @@ impl Wire {
                 }
             }
         }
-        self.ops.retain_mut(|op| topics.resolve_all(&mut op.kind) && self.admin.follows(&op.kind, names, &repeated));
+        self.ops.retain_mut(|op| {
+            topics.resolve_all(&mut op.kind, &mut self.partition_lists)
+                && self.admin.follows(&op.kind, names, &repeated)
+        });
         for (id, op) in (0..).zip(&mut self.ops) {
             (op.id, op.returned) = (OpId(id), op.returned.or(Some(end.max(op.invoked))));
         }

@@ -160,6 +160,7 @@ pub struct Wire {
     /// `None` unless a report has to show what records contain.
     pub texts: Option<Texts>,
     mentions: mentions::Mentions,
+    partition_lists: checker::PartitionLists,
     ops: Vec<Op>,
     sessions: LeanMap<Owner, SessionId>,
     /// The client of each session.

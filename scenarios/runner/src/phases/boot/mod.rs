@@ -13,14 +13,16 @@ use crate::faults::new_topic;
 use crate::history::{START, moment};
 use crate::observers::packet_capture::Capture;
 use crate::observers::packet_capture::address;
+use crate::rounds::round_size;
 use crate::workloads::{self, Scene};
-use broker_client::{ProducerConfig, TransactionalConfig, TransactionalProducer};
+use broker_client::{Client, ProducerConfig, TransactionalConfig, TransactionalProducer};
 use broker_env::watch;
 use broker_types::observation::{CoordinatorKind, FeatureChanged};
 use broker_types::{ErrorCode, GroupId, TopicId, TopicIdPartition};
-use checker::{PartitionRules, TopicAsk};
+use checker::{PartitionRules, SessionId, TopicAsk};
 use failure::NotReady;
-use scenarios_file::{Scenario, Workload};
+use futures_util::future::join_all;
+use scenarios_file::{Scenario, Topic, Workload};
 use sim::{HostId, World};
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -195,24 +197,7 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
             }
         }
     }
-    let session = scene.recorder.session();
-    for topic in &scenario.topics {
-        let ask = TopicAsk::Create(i32::try_from(topic.partitions).unwrap_or(i32::MAX));
-        let op = scene.recorder.topic(session, moment(world.now()), &topic.name, ask);
-        let answer = client.admin().create_topic(&new_topic(topic)).await;
-        scene.recorder.topic_answered(op, moment(world.now()), answer.as_ref().map(drop));
-        let id = match answer {
-            Ok(created) => created.id,
-            // The first request created it, but the response was lost or late. Nobody else creates topics yet.
-            Err(error) if error.code == ErrorCode::TopicAlreadyExists => shared.view(|view| view.topic_id(&topic.name)),
-            Err(error) => {
-                return Err(NotReady::refused(&format!("topic {} could not be created", topic.name), &error));
-            }
-        };
-        if let Some(id) = id {
-            set_rules(setup, id, topic.partitions, checker_context::partition(scenario, Some(topic)));
-        }
-    }
+    create_all(setup, &client).await?;
     let mut partitions: usize = scenario.topics.iter().map(|topic| topic.partitions as usize).sum();
     // The generated sequences choose their names later, so any name will do.
     let of_sequences = scenario.has_request_sequences().then(|| "sequence".to_owned());
@@ -275,6 +260,42 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
     }
     world.sleep_until(START).await;
     setup.status.enter(Phase::Traffic);
+    Ok(())
+}
+
+/// Creates the scenario's topics. A broker handles the requests of a connection in turn, so each topic of a round has
+/// a client of its own.
+#[expect(clippy::result_large_err, reason = "a run calls it once")]
+async fn create_all(setup: &Setup, first: &Client) -> Result<(), NotReady> {
+    let Setup { scenario, cluster: Cluster { world, shared, .. }, scene, .. } = setup;
+    let mut lanes = vec![(first.clone(), scene.recorder.session())];
+    let another = || (scene.client(setup.admin.clone(), "admin"), scene.recorder.session());
+    lanes.resize_with(round_size(scenario.topics.len()), another);
+
+    let create = async |(topic, (client, session)): &(&Topic, &(Client, SessionId))| {
+        let ask = TopicAsk::Create(i32::try_from(topic.partitions).unwrap_or(i32::MAX));
+        let op = scene.recorder.topic(*session, moment(world.now()), &topic.name, ask);
+        let answer = client.admin().create_topic(&new_topic(topic)).await;
+        scene.recorder.topic_answered(op, moment(world.now()), answer.as_ref().map(drop));
+        let id = match answer {
+            Ok(created) => created.id,
+            // The first request created it, but the response was lost or late. Nobody else creates topics yet.
+            Err(error) if error.code == ErrorCode::TopicAlreadyExists => shared.view(|view| view.topic_id(&topic.name)),
+            Err(error) => {
+                return Some(NotReady::refused(&format!("topic {} could not be created", topic.name), &error));
+            }
+        };
+        if let Some(id) = id {
+            set_rules(setup, id, topic.partitions, checker_context::partition(scenario, Some(topic)));
+        }
+        None
+    };
+    let topics = Vec::from_iter(scenario.topics.iter().zip(lanes.iter().cycle()));
+    for round in topics.chunks(lanes.len()) {
+        if let Some(refusal) = join_all(round.iter().map(&create)).await.into_iter().flatten().next() {
+            return Err(refusal);
+        }
+    }
     Ok(())
 }
 

@@ -12,16 +12,18 @@ use super::setup::Setup;
 use crate::cluster::{Cluster, end_state, have_same_partitions, metadata_ends};
 use crate::history::{Sending, digest, moment, outcome, value_bytes};
 use crate::partition_rules;
+use crate::rounds::in_rounds;
 use crate::workloads::{self, ProducerIds};
 use broker_client::{Acks, Producer, ProducerConfig, Record};
-use broker_types::{Mark, NodeId, Offset, TopicIdPartition, TopicName, TopicPartition, WallTime};
+use broker_types::{Mark, NodeId, Offset, TopicId, TopicIdPartition, TopicName, TopicPartition, WallTime};
 use bytes::Bytes;
 use checker::{Awaited, Canary, Convergence, EndState, Idle, Outcome};
 use fresh_start::FreshStart;
 use groups::GroupResults;
 use read_committed::{ReadablePartitions, has_transactions, wait_for_timeouts};
 use scenarios_file::{Isolation, Topic};
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// For how much longer a run waits for a log cleaner that is still at work.
@@ -73,22 +75,8 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     let are_informed = || have_same_partitions(cluster);
     let _ = world.wait_for(world.now() + Duration::from_secs(10), Duration::from_millis(5), are_informed).await;
 
-    let mut reached_end = Vec::new();
-    for (has_transactions, topic) in &topics {
-        let name = TopicName::from(topic.name.as_str());
-        let read = |isolation| {
-            let deadline = setup.admin.mono() + setup.extended(crate::time_limits::open_transactions(scenario));
-            let reader = workloads::read_to_end(setup.admin.clone(), scene.clone(), name.clone(), isolation, deadline);
-            setup.timed("the last reads", reader)
-        };
-        let mut complete = read(Isolation::ReadUncommitted).await;
-        // Other readers see aborted records, too.
-        if *has_transactions {
-            let committed = read(Isolation::ReadCommitted).await;
-            complete.retain(|partition| committed.contains(partition));
-        }
-        reached_end.extend(complete);
-    }
+    let reads = in_rounds(&topics, |(has_transactions, topic)| read_topic(setup, topic, *has_transactions));
+    let reached_end = setup.timed("the last reads", reads).await.concat();
     setup.report_progress();
     // No reader waits for a transaction that has only the offsets of a group without members.
     setup.timed("the open transactions", wait_for_timeouts(setup, clients_ended)).await;
@@ -150,61 +138,81 @@ async fn send_canaries(setup: &Setup, topics: &[Topic], is_wanted: impl Fn(&Topi
     let config = ProducerConfig { delivery_timeout, acks: Acks::All, ..ProducerConfig::default() };
     let producer = Producer::new(&client, config);
     let session = scene.recorder.session();
-    let mut ids = ProducerIds::new(scene, session);
-    let mut canaries = Vec::new();
+    let ids = RefCell::new(ProducerIds::new(scene, session));
+    let mut wanted = Vec::new();
     for topic in topics {
         let name = TopicName::from(topic.name.as_str());
         let Some(topic_id) = scene.shared.view(|view| view.topic_id(&topic.name)) else { continue };
         // A compacted topic refuses records without keys.
         let needs_key =
             !setup.clients_follow_scenario || partition_rules::may_be_compacted(&setup.scenario, &topic.name);
-        let key = needs_key.then(|| Bytes::from("canary"));
         // A step may have added some.
-        let partitions = scene.shared.view(|view| view.partition_count(&topic.name));
-        for partition in 0..i32::try_from(partitions).unwrap_or(0) {
-            if !is_wanted(&TopicPartition { topic: name.clone(), partition }) {
-                continue;
+        let count = scene.shared.view(|view| view.partition_count(&topic.name));
+        let partitions = (0..).take(count).map(|partition| TopicPartition { topic: name.clone(), partition });
+        wanted.extend(partitions.filter(&is_wanted).map(|partition| (partition, topic_id, needs_key)));
+    }
+
+    let send = async |(TopicPartition { topic, partition }, topic_id, needs_key): &(TopicPartition, TopicId, bool)| {
+        let key = needs_key.then(|| Bytes::from("canary"));
+        let value = scene.recorder.value();
+        let bytes = value_bytes(value, 32);
+        let timestamp = admin.wall().0;
+        let sending = Sending {
+            partition: TopicIdPartition { topic: *topic_id, partition: *partition },
+            value,
+            digest: digest(key.as_deref(), Some(&bytes), timestamp, std::iter::empty()),
+            acks: checker::Acks::All,
+            idempotent: true,
+        };
+        let op = scene.recorder.send(session, scene.now(), sending);
+        scene.recorder.keyed(op, key.as_deref(), false);
+        let delivery = producer.send(Record {
+            topic: topic.clone(),
+            partition: Some(*partition),
+            timestamp,
+            key,
+            value: Some(bytes),
+            headers: Vec::new(),
+        });
+        let what = format!("produce to {topic}-{partition}");
+        let awaited = Awaited { partition: Some(sending.partition), ..Awaited::default() };
+        let delivered = delivery.await;
+        ids.borrow_mut().update(scene, &producer);
+        match delivered {
+            Ok(metadata) => {
+                scene.recorder.sent(op, scene.now(), Outcome::Ok, metadata.offset, None);
+                scene.shared.acked(sending.partition);
+                Canary { what, error: None, code: None, awaited }
             }
-            let value = scene.recorder.value();
-            let bytes = value_bytes(value, 32);
-            let timestamp = admin.wall().0;
-            let sending = Sending {
-                partition: TopicIdPartition { topic: topic_id, partition },
-                value,
-                digest: digest(key.as_deref(), Some(&bytes), timestamp, std::iter::empty()),
-                acks: checker::Acks::All,
-                idempotent: true,
-            };
-            let now = || scene.now();
-            let op = scene.recorder.send(session, now(), sending);
-            scene.recorder.keyed(op, key.as_deref(), false);
-            let delivery = producer.send(Record {
-                topic: name.clone(),
-                partition: Some(partition),
-                timestamp,
-                key: key.clone(),
-                value: Some(bytes),
-                headers: Vec::new(),
-            });
-            let what = format!("produce to {}-{partition}", topic.name);
-            let awaited = Awaited { partition: Some(sending.partition), ..Awaited::default() };
-            let delivered = delivery.await;
-            ids.update(scene, &producer);
-            match delivered {
-                Ok(metadata) => {
-                    scene.recorder.sent(op, now(), Outcome::Ok, metadata.offset, None);
-                    scene.shared.acked(sending.partition);
-                    canaries.push(Canary { what, error: None, code: None, awaited });
-                }
-                Err(error) => {
-                    let code = error.code.name().to_owned();
-                    scene.recorder.sent(op, now(), outcome(error.outcome), None, Some(code.clone()));
-                    canaries.push(Canary { what, error: Some(code), code: Some(error.code), awaited });
-                }
+            Err(error) => {
+                let code = error.code.name().to_owned();
+                scene.recorder.sent(op, scene.now(), outcome(error.outcome), None, Some(code.clone()));
+                Canary { what, error: Some(code), code: Some(error.code), awaited }
             }
         }
+    };
+    in_rounds(&wanted, &send).await
+}
+
+/// Reads a topic again. Returns the partitions that were read to their end.
+async fn read_topic(setup: &Setup, topic: &Topic, has_transactions: bool) -> Vec<TopicIdPartition> {
+    let read = |isolation| {
+        let deadline = setup.admin.mono() + setup.extended(crate::time_limits::open_transactions(&setup.scenario));
+        workloads::read_to_end(
+            setup.admin.clone(),
+            setup.scene.clone(),
+            topic.name.as_str().into(),
+            isolation,
+            deadline,
+        )
+    };
+    let mut complete = read(Isolation::ReadUncommitted).await;
+    // Other readers see aborted records, too.
+    if has_transactions {
+        let committed = BTreeSet::from_iter(read(Isolation::ReadCommitted).await);
+        complete.retain(|partition| committed.contains(partition));
     }
-    canaries
+    complete
 }
 
 /// Kafka does not clean a log while it moves to another directory, and only the files show such a move. One that never ends

@@ -4,10 +4,11 @@
 //! transactions have had time to end.
 
 use crate::phases::setup::Setup;
+use crate::rounds::in_rounds;
 use crate::time_limits;
 use broker_client::{Client, IsolationLevel, OffsetSpec};
 use broker_types::lean::{LeanMap, LeanSet};
-use broker_types::{Offset, TopicIdPartition, TopicPartition};
+use broker_types::{Offset, TopicId, TopicIdPartition, TopicPartition};
 use checker::Readable;
 use scenarios_file::{Topic, Workload};
 use sim::SimTime;
@@ -37,19 +38,20 @@ impl<'a> ReadablePartitions<'a> {
         let client = setup.scene.client(setup.admin.clone(), "final-reader");
         let mut asked = ReadablePartitions { setup, client, all: LeanMap::new() };
         let view = &setup.scene.shared;
+        let mut partitions = Vec::new();
         for topic in setup.topics().into_iter().filter(|topic| has_transactions(setup, topic)) {
             let Some(id) = view.view(|view| view.topic_id(&topic.name)) else { continue };
-            for index in 0..view.view(|view| view.partition_count(&topic.name)) {
-                let partition = i32::try_from(index).unwrap_or(0);
-                let name = TopicPartition::new(topic.name.as_str(), partition);
-                let end = asked.end(&name, IsolationLevel::ReadUncommitted).await;
-                let last_stable = asked.end(&name, IsolationLevel::ReadCommitted).await;
-                if let Some((end, last_stable)) = end.zip(last_stable) {
-                    let partition = TopicIdPartition { topic: id, partition };
-                    asked.all.insert(name, Readable { partition, last_stable, end });
-                }
-            }
+            let indexes = (0..).take(view.view(|view| view.partition_count(&topic.name)));
+            partitions.extend(indexes.map(|index| (TopicPartition::new(topic.name.as_str(), index), id)));
         }
+
+        let ask = async |(name, id): &(TopicPartition, TopicId)| {
+            let end = asked.end(name, IsolationLevel::ReadUncommitted).await;
+            let last_stable = asked.end(name, IsolationLevel::ReadCommitted).await?;
+            let partition = TopicIdPartition { topic: *id, partition: name.partition };
+            Some((name.clone(), Readable { partition, last_stable, end: end? }))
+        };
+        asked.all = in_rounds(&partitions, &ask).await.into_iter().flatten().collect();
         asked
     }
 

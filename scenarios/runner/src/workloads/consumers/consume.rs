@@ -2,6 +2,7 @@
 
 use super::polling::Polling;
 use crate::history::polls_of;
+use crate::rounds::in_rounds;
 use crate::workloads::Scene;
 use broker_client::{
     AutoOffsetReset, Client, ConsumedRecord, Consumer, ConsumerConfig, ConsumerEvent, IsolationLevel, OffsetSpec,
@@ -187,10 +188,11 @@ pub async fn read_to_end(
     if isolation == Isolation::ReadCommitted
         && let Ok(described) = client.topic(&reading.topic).await
     {
+        let read = complete.clone();
         for index in described.partitions.keys() {
             let partition = TopicPartition { topic: reading.topic.clone(), partition: *index };
             let id = described.id.map(|topic| TopicIdPartition { topic, partition: *index });
-            if let Some(id) = id.filter(|id| !complete.contains(id))
+            if let Some(id) = id.filter(|id| read.binary_search(id).is_err())
                 && has_open_transaction(&client, &partition).await
             {
                 complete.push(id);
@@ -241,23 +243,23 @@ pub(crate) async fn read_all(
     let Some(topic_id) = described.id else { return Vec::new() };
     let admin = client.admin();
     let session = scene.recorder.session();
-    let mut ends: LeanMap<TopicPartition, Offset> = LeanMap::new();
-    for index in described.partitions.keys() {
-        let partition = TopicPartition { topic: topic.clone(), partition: *index };
+    let indexes = Vec::from_iter(described.partitions.keys().copied());
+    let admin = &admin;
+    let ends = in_rounds(&indexes, |&index| async move {
+        let partition = TopicPartition { topic: topic.clone(), partition: index };
         let invoked = scene.now();
         let listed = admin.list_offset(&partition, OffsetSpec::Latest, IsolationLevel::ReadUncommitted);
-        let Some(Ok(found)) = env.until(deadline, listed).await else { continue };
-        let Some(end) = found.offset else { continue };
-        let returned = scene.now();
+        let found = env.until(deadline, listed).await?.ok()?;
         let tail = TailRead {
-            partition: TopicIdPartition { topic: topic_id, partition: *index },
-            end,
+            partition: TopicIdPartition { topic: topic_id, partition: index },
+            end: found.offset?,
             broker: found.served_by,
             leader_epoch: found.leader_epoch,
         };
-        scene.recorder.tail(session, invoked, returned, tail);
-        ends.insert(partition, end);
-    }
+        scene.recorder.tail(session, invoked, scene.now(), tail);
+        Some((partition, found.offset?))
+    });
+    let ends: LeanMap<TopicPartition, Offset> = ends.await.into_iter().flatten().collect();
     let mut config = config_with(fetching, *isolation);
     if fetching.max_partition_fetch_bytes.is_none() {
         config.max_partition_fetch_bytes = PORTION;
