@@ -152,7 +152,15 @@ impl Admin {
     /// TOPIC_ALREADY_EXISTS, INVALID_REPLICATION_FACTOR, INVALID_CONFIG and others. After `default.api.timeout.ms`, the
     /// last error.
     pub async fn create_topic(&self, topic: &NewTopic) -> Result<CreatedTopic, ClientError> {
-        let created = self.ask_for_topic(topic, false).await?;
+        Ok(self.create_topics(std::slice::from_ref(topic)).await?.remove(0))
+    }
+
+    /// Creates topics with one request, and returns them in the same order.
+    ///
+    /// # Errors
+    /// As [`Admin::create_topic`], for any of them. TOPIC_ALREADY_EXISTS means that all of them exist now.
+    pub async fn create_topics(&self, topics: &[NewTopic]) -> Result<Vec<CreatedTopic>, ClientError> {
+        let created = self.ask_for_topics(topics, false).await?;
         self.client.refresh_metadata();
         Ok(created)
     }
@@ -162,12 +170,12 @@ impl Admin {
     /// # Errors
     /// See [`Admin::create_topic`].
     pub async fn validate_topic(&self, topic: &NewTopic) -> Result<(), ClientError> {
-        self.ask_for_topic(topic, true).await.map(drop)
+        self.ask_for_topics(std::slice::from_ref(topic), true).await.map(drop)
     }
 
-    async fn ask_for_topic(&self, topic: &NewTopic, validate_only: bool) -> Result<CreatedTopic, ClientError> {
+    async fn ask_for_topics(&self, topics: &[NewTopic], validate_only: bool) -> Result<Vec<CreatedTopic>, ClientError> {
         let timeout_ms = self.timeout_ms();
-        let make = |_| {
+        let creatable = |topic: &NewTopic| {
             let assignments = topic.assignment.iter().map(|(partition, replicas)| {
                 CreatableReplicaAssignment::default()
                     .with_partition_index(*partition)
@@ -178,25 +186,33 @@ impl Admin {
                 .iter()
                 .map(|(key, value)| CreatableTopicConfig::default().with_name(text(key)).with_value(Some(text(value))));
             let explicit = !topic.assignment.is_empty();
-            let wanted = CreatableTopic::default()
+            CreatableTopic::default()
                 .with_name(to_topic_name(&topic.name))
                 .with_num_partitions(if explicit { -1 } else { topic.partitions.unwrap_or(-1) })
                 .with_replication_factor(if explicit { -1 } else { topic.replication_factor.unwrap_or(-1) })
                 .with_assignments(assignments.collect())
-                .with_configs(configs.collect());
-            let body = CreateTopicsRequest::default().with_topics(vec![wanted]).with_timeout_ms(timeout_ms);
-            Request::CreateTopics(body.with_validate_only(validate_only))
+                .with_configs(configs.collect())
+        };
+        let make = |_| {
+            let body = CreateTopicsRequest::default().with_topics(topics.iter().map(creatable).collect());
+            Request::CreateTopics(body.with_timeout_ms(timeout_ms).with_validate_only(validate_only))
         };
         let read = |_, response| match response {
             Response::CreateTopics(response) => {
-                let result = response.topics.into_iter().next()?;
-                Some(match from_error_code(result.error_code) {
-                    ErrorCode::None => Verdict::Done(CreatedTopic {
+                let refusals = response.topics.iter().map(|result| (from_error_code(result.error_code), result));
+                let refusals = refusals.filter(|(code, _)| !code.is_none());
+                if let Some((code, result)) = refusals.min_by_key(|(code, _)| *code == ErrorCode::TopicAlreadyExists) {
+                    return Some(Verdict::Refused(code, message(result.error_message.clone())));
+                }
+                let ids =
+                    BTreeMap::from_iter(response.topics.iter().map(|result| (result.name.as_str(), result.topic_id)));
+                let created = topics.iter().map(|topic| {
+                    Some(CreatedTopic {
                         name: topic.name.clone(),
-                        id: from_optional_uuid(result.topic_id),
-                    }),
-                    code => Verdict::Refused(code, message(result.error_message)),
-                })
+                        id: from_optional_uuid(*ids.get(topic.name.as_str())?),
+                    })
+                });
+                created.collect::<Option<_>>().map(Verdict::Done)
             }
             _ => None,
         };

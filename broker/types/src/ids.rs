@@ -26,7 +26,8 @@ impl fmt::Debug for NodeId {
 
 /// A 128-bit identifier. Like Kafka, displays 22 characters of URL-safe base64 without padding.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
-#[serde(transparent)]
+// With the alignment of `u128`, each id of a partition would take 32 bytes in place of 24.
+#[repr(Rust, packed(8))]
 pub struct Uuid(pub u128);
 
 const BASE64: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";

@@ -229,9 +229,10 @@ impl FaultLine {
 #[must_use]
 pub(crate) fn merged(faults: &[FaultLine]) -> Vec<FaultLine> {
     let mut merged: Vec<FaultLine> = Vec::new();
+    let mut places = BTreeMap::new();
     for fault in faults {
-        let key = |fault: &FaultLine| (fault.kind, fault.target.clone(), fault.from, fault.to);
-        match merged.iter_mut().find(|other| key(other) == key(fault)) {
+        let place = *places.entry((fault.from, fault.to, fault.kind.word(), &fault.target)).or_insert(merged.len());
+        match merged.get_mut(place) {
             Some(other) => {
                 for (name, count) in &fault.effects {
                     *other.effects.entry(name.clone()).or_default() += count;

@@ -195,7 +195,7 @@ impl RunRecord {
     }
 
     /// The sessions that prepare and check a run. They are not the user's clients.
-    pub(crate) fn runners_sessions(&self) -> Vec<checker::SessionId> {
+    pub(crate) fn runners_sessions(&self) -> LeanSet<checker::SessionId> {
         let own = self.context.sessions.iter().filter(|(id, name)| self.context.is_probe(**id) || *name == "input");
         own.map(|(session, _)| *session).collect()
     }

@@ -125,14 +125,6 @@ impl Slots {
 }
 
 impl Traffic {
-    /// The nodes and services to which a host has sent requests.
-    pub(crate) fn called_by(&self, host: &str) -> Vec<&str> {
-        let name = |index: u32| self.hosts.get(index as usize).map(String::as_str);
-        let flows = self.messages.iter().map(|message| message.flow);
-        let calls = flows.filter(|flow| !flow.is_response && name(flow.from) == Some(host));
-        calls.filter_map(|flow| name(flow.to)).collect::<broker_types::lean::LeanSet<_>>().into_iter().collect()
-    }
-
     /// None are known if there were too many.
     pub(crate) fn contacts(&self) -> &[Contact] {
         if self.contacts.len() < MOST_CONTACTS { &self.contacts } else { &[] }

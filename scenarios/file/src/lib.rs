@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `grammar` | the types of a scenario, with the table of all faults and operations in `grammar/action/mod.rs` |
 //! | `read`, `write`, `document` | reading and writing a file, and changing any of its fields |
+//! | `layers` | a file together with those that it builds on |
 //! | `import` | settings from the command line and from the configuration files of real clusters |
 //! | `supported`, `diagnostics`, `suggestions` | errors |
 //! | `stored` | the scenarios of earlier releases |
@@ -18,6 +19,7 @@ mod diagnostics;
 mod document;
 mod grammar;
 mod import;
+mod layers;
 mod read;
 mod stored;
 mod suggestions;
@@ -51,7 +53,7 @@ pub use grammar::cluster::software::{
 };
 pub use grammar::cluster::{Cluster, Config, Omitted, Topic};
 pub use grammar::kafka_configs::{ConfigKey, ConfigScope, config_keys, is_usable_setting};
-pub use grammar::limits::Limit;
+pub use grammar::limits::{Limit, limited_topic};
 pub use grammar::preset::{OmittedTimers, Preset};
 pub use grammar::run::{Budget, Heal, Run};
 pub use grammar::scenario::*;
@@ -66,7 +68,9 @@ pub use grammar::values::predicate::{Comparison, PartitionGauge, Predicate, Subj
 pub use grammar::values::quantity::{
     ByteRange, ByteRate, Bytes, DurationRange, Proportion, Rate, SignedDuration, SignedRange, SimDuration,
 };
-pub use grammar::values::target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
+pub use grammar::values::target::{
+    FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id, is_controller_id, node_number,
+};
 pub use grammar::workload::*;
 pub use import::broker_configs::compose_roles::{BrokerService, SCHEMA_REGISTRY, ServiceRole, service_roles};
 pub use import::compose;

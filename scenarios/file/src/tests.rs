@@ -144,7 +144,7 @@ fn a_file_that_is_not_text_is_an_ordinary_error() {
 fn a_file_that_is_too_long_is_not_read() {
     let errors = parse("long.toml", &"#".repeat(MAX_FILE_BYTES + 1)).unwrap_err();
     assert_eq!(errors.errors.len(), 1);
-    assert!(errors.to_string().contains("1048577 bytes"), "{errors}");
+    assert!(errors.to_string().contains("16777217 bytes"), "{errors}");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The names of nodes and of their directories.
 
 use broker_types::NodeId;
+use scenarios_file::{is_controller_id, node_number};
 
 /// The first log directory of every node, each on its own disk.
 pub const DATA: &str = "/data";
@@ -14,5 +15,9 @@ pub fn log_dir(number: u32) -> String {
 /// The name of a node and its host: `broker-1`, `controller-1`.
 #[must_use]
 pub fn node_name(node: NodeId) -> String {
-    if node.0 > 100 { format!("controller-{}", node.0 - 100) } else { format!("broker-{node}") }
+    match node.0 {
+        _ if is_controller_id(node) => format!("controller-{}", node_number(node)),
+        ..=0 => format!("broker-{node}"),
+        _ => format!("broker-{}", node_number(node)),
+    }
 }

@@ -107,7 +107,7 @@ fn a_file_of_settings_applies_to_topics_or_is_refused() {
         10,
         &["no leader is left", "orders-5", "harmless: super.users"],
     );
-    user.sees("scenario check unplugged.toml --config cluster-and-topic.yaml", 14, &["KafkaTopic", "--set"]);
+    user.sees("scenario check unplugged.toml --config cluster-and-topic.yaml", 0, &["read 1 topic"]);
 }
 
 #[test]

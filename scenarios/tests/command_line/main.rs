@@ -13,6 +13,7 @@ mod corpus;
 mod crash_points;
 mod cures;
 mod defaults;
+mod descriptions;
 mod endings;
 mod ends;
 mod explain;

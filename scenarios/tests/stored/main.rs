@@ -128,7 +128,7 @@ fn the_folder_of_a_run_is_replayed() {
 
 #[test]
 fn stored_scenarios_keep_the_former_defaults_and_the_files_of_users_do_not() {
-    let read = |path: &Path| scenarios_file::check_for(ClientKind::Outside, path).unwrap().scenario;
+    let read = |path: &Path| scenarios_file::check_for(ClientKind::Outside, path, None).unwrap().scenario;
     for dir in unpacked(2..) {
         let dir = dir.path();
         let stored = read(&dir.join("runs/no-fault/scenario.toml"));

@@ -565,12 +565,14 @@ impl Consumer {
         let mut better = false;
         for topic in response.responses {
             let id = from_uuid(topic.topic_id);
+            let is_of_topic = |asked: &&FetchPart| {
+                asked.topic_id == Some(id) || topic.topic.0.as_str() == asked.partition.topic.as_str()
+            };
+            let of_topic = Vec::from_iter(asked.iter().filter(is_of_topic));
             for part in topic.partitions {
-                let found = asked.iter().find(|asked| {
-                    let by_name = !topic.topic.0.is_empty() && topic.topic.0.as_str() == asked.partition.topic.as_str();
-                    asked.partition.partition == part.partition_index && (asked.topic_id == Some(id) || by_name)
-                });
-                let Some(found) = found else { continue };
+                // The machine lists the partitions in order.
+                let found = of_topic.binary_search_by_key(&part.partition_index, |asked| asked.partition.partition);
+                let Ok(found) = found.map(|index| of_topic[index]) else { continue };
                 let mut knows_better_leader = false;
                 if let (Some(leader), Some(epoch)) =
                     (from_broker_id(part.current_leader.leader_id), from_leader_epoch(part.current_leader.leader_epoch))

@@ -132,7 +132,7 @@ impl Field for Uuid {
     const MIN_SIZE: usize = 16;
 
     fn write(&self, to: &mut Writer<'_>) {
-        self.0.write(to);
+        { self.0 }.write(to);
     }
 
     fn read(from: &mut Reader) -> Result<Self, RecordError> {

@@ -168,6 +168,16 @@ impl Impact {
         self.of(kind).chain(ordinary).fold(0, |total, entry| kind.join(total, entry.amount))
     }
 
+    /// Without the entries of other topics.
+    #[must_use]
+    pub fn of_topic(&self, topic: &str) -> Impact {
+        let mut impact = self.clone();
+        for entries in [&mut impact.entries, &mut impact.ordinary] {
+            entries.retain(|entry| entry.topic.as_ref().is_none_or(|own| own == topic));
+        }
+        impact
+    }
+
     pub(crate) fn has_measured(&self, kind: Kind) -> bool {
         use Kind::*;
         let is_newer =

@@ -96,13 +96,14 @@ impl Impact {
 /// The heads, and one row for each topic that suffered, the worst first. Empty unless there are several, and sentences leave some out.
 pub(crate) fn table(impact: &Impact, verbose: bool) -> Vec<Vec<String>> {
     let (mut topics, mut kinds) = (Vec::new(), Vec::new());
+    let mut seen = std::collections::BTreeSet::new();
     for (topic, kind) in impact
         .entries
         .iter()
         .filter(|entry| verbose || !entry.is_implied)
         .filter_map(|entry| Some((entry.topic.as_ref()?, entry.kind)))
     {
-        topics.extend(Some(topic).filter(|topic| !topics.contains(topic)));
+        topics.extend(seen.insert(topic).then_some(topic));
         kinds.push(kind);
     }
     if topics.len() < 2 || !verbose && impact.lines(false).len() == impact.shown(false).len() {

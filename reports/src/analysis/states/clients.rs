@@ -3,7 +3,7 @@
 use super::nodes::{Process, during};
 use super::series::{Series, Spanned, micros};
 use crate::model::hit::Client as Target;
-use crate::model::{Effect, FaultKind, FaultLine, MessageKind, RunRecord};
+use crate::model::{Effect, FaultKind, FaultLine, Message, MessageKind, RunRecord};
 use broker_types::lean::{LeanMap, LeanSet};
 use checker::SessionId;
 use serde::Serialize;
@@ -43,32 +43,28 @@ pub(super) fn host_name(run: &RunRecord, index: u32) -> &str {
 
 /// All hosts that have sent a message, except nodes and the runner's own client.
 pub(super) fn of(run: &RunRecord) -> Vec<Client> {
-    let mut first_messages = LeanMap::new();
+    let mut sent = LeanMap::<_, Vec<_>>::new();
     for message in &run.traffic.messages {
-        first_messages.entry(message.flow.from).or_insert(message.at_us);
+        sent.entry(host_name(run, message.flow.from)).or_default().push(message);
     }
-    let mut firsts = LeanMap::new();
-    for (host, at) in first_messages {
-        let name = host_name(run, host);
-        if name != "admin" && run.nodes.values().all(|node| node != name) {
-            firsts.entry(name).and_modify(|first: &mut u64| *first = at.min(*first)).or_insert(at);
-        }
-    }
+    sent.retain(|name, _| *name != "admin" && run.nodes.values().all(|node| node != name));
     // The runner's input for an application comes from a host that has the same name as that application.
     let routed = run.traffic.routes().iter().map(|route| route.client.as_str());
     let routed = LeanSet::from_iter(routed.filter(|client| *client != Target::Command.host()));
 
-    let clients = firsts.iter().map(|(name, first)| {
+    let clients = sent.iter().map(|(name, messages)| {
         let downtimes = downtimes(run, name);
         let exits = downtimes.iter().map(|down| (down.since, down.what)).collect();
-        let peers = run.traffic.called_by(name).into_iter().filter(|peer| firsts.contains_key(peer));
+        let called = messages.iter().filter(|message| !message.flow.is_response);
+        let called = LeanSet::from_iter(called.map(|message| host_name(run, message.flow.to)));
+        let peers = called.into_iter().filter(|peer| sent.contains_key(peer));
         Client {
             name: (*name).to_owned(),
-            process: process(run, name, *first, &downtimes),
+            process: process(run, name, messages[0].at_us, &downtimes),
             exits,
             is_application: run.downtimes.iter().any(|down| down.host == *name),
             peers: peers.map(str::to_owned).collect(),
-            brokers: (!routed.contains(name)).then(|| recent_brokers(run, name)),
+            brokers: (!routed.contains(name)).then(|| recent_brokers(run, messages)),
             owns: Vec::new(),
         }
     });
@@ -133,12 +129,12 @@ fn process(run: &RunRecord, host: &str, first_message: u64, downtimes: &[Spanned
     })
 }
 
-fn recent_brokers(run: &RunRecord, host: &str) -> Series<Vec<String>> {
+fn recent_brokers(run: &RunRecord, sent: &[&Message]) -> Series<Vec<String>> {
     let mut latest = LeanMap::new();
     let mut brokers = Series::default();
-    for message in &run.traffic.messages {
+    for message in sent {
         let flow = message.flow;
-        if matches!(flow.kind, MessageKind::Produce | MessageKind::Fetch) && host_name(run, flow.from) == host {
+        if matches!(flow.kind, MessageKind::Produce | MessageKind::Fetch) {
             latest.insert(flow.to, message.at_us);
             latest.retain(|_, at| *at + RECENT_REQUEST >= message.at_us);
             brokers.set(message.at_us, latest.keys().map(|to| host_name(run, *to).to_owned()).collect());

@@ -23,7 +23,7 @@ pub(super) const TAKES_BACK: &str =
     "The new assignment leaves these partitions with their owner, so they paused without moving.";
 
 pub(super) fn of_fault(fault: &FaultLine) -> &'static str {
-    let hits_voter = fault.nodes.iter().all(|node| node.0 > 100);
+    let hits_voter = fault.nodes.iter().all(|node| (101..=200).contains(&node.0));
     match fault.kind {
         Kind::Crash | Kind::PowerLoss | Kind::Wipe | Kind::Pause | Kind::Isolate if hits_voter => {
             "The metadata can change only while a majority of the controllers works and has a leader."

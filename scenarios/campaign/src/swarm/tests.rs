@@ -54,7 +54,8 @@ fn each_field_of_each_workload_varies() {
             constant.extend((values.len() < 2).then_some(field.as_str()));
         }
     }
-    assert_eq!(Vec::from_iter(constant), ["from", "group", "to", "topic", "transactional-id"], "only names are fixed");
+    let names = ["from", "group", "runs-in", "to", "topic", "transactional-id"];
+    assert_eq!(Vec::from_iter(constant), names, "only names are fixed");
 }
 
 #[test]

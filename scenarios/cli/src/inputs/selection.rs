@@ -8,11 +8,17 @@ use scenarios_spec::MUSEUM;
 use std::path::Path;
 
 /// Finds a scenario in the catalog, or reads it from a file.
-pub(crate) fn load_scenario(named: &str, color: bool) -> Result<Loaded> {
-    load_scenario_for(ClientKind::Own, named, color)
+///
+/// A file builds on the cluster that `--config` has `described`.
+pub(crate) fn load_scenario(named: &str, described: Option<&str>, color: bool) -> Result<Loaded> {
+    load(ClientKind::Own, named, described, color)
 }
 
 pub(crate) fn load_scenario_for(clients: ClientKind, named: &str, color: bool) -> Result<Loaded> {
+    load(clients, named, None, color)
+}
+
+fn load(clients: ClientKind, named: &str, described: Option<&str>, color: bool) -> Result<Loaded> {
     if !is_file(named) {
         if let Some(mut found) = scenarios_file::find(named) {
             if clients != ClientKind::Own {
@@ -26,11 +32,11 @@ pub(crate) fn load_scenario_for(clients: ClientKind, named: &str, color: bool) -
             format!("`trial scenario list` lists the catalog; for a file, write the extension: `{named}.toml`");
         return Err(Error::NothingSelected(format!("unknown scenario `{named}`{hint}\n{advice}")));
     }
-    load_file(clients, Path::new(named), color)
+    load_file(clients, Path::new(named), described, color)
 }
 
-pub(crate) fn load_file(clients: ClientKind, path: &Path, color: bool) -> Result<Loaded> {
-    let loaded = scenarios_file::check_for(clients, path).map_err(|errors| invalid(&errors, color))?;
+pub(crate) fn load_file(clients: ClientKind, path: &Path, described: Option<&str>, color: bool) -> Result<Loaded> {
+    let loaded = scenarios_file::check_for(clients, path, described).map_err(|errors| invalid(&errors, color))?;
     scenarios_file::obsolete_key(&loaded.text)
         .iter()
         .for_each(|warning| eprintln!("warning: {}: {warning}", path.display()));

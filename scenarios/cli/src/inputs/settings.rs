@@ -39,13 +39,10 @@ impl Settings {
     }
 
     fn read_into(mut overrides: Overrides, args: &SettingArgs, application: Option<&Application>) -> Result<Self> {
-        let mut flags = Vec::new();
-        for assignment in &args.set {
-            overrides.set(assignment).map_err(|why| refuse("--set", &[why], Error::Usage))?;
-            flags.extend(["--set".to_owned(), assignment.clone()]);
-        }
+        add_assignments(&mut overrides, args)?;
+        let mut flags = Vec::from_iter(args.set.iter().flat_map(|assignment| ["--set".to_owned(), assignment.clone()]));
         overrides.add_topics(application.map_or(&[], |application| &application.compose.topics));
-        for name in add_files(&mut overrides, args, application)? {
+        for name in add_files(&mut overrides, args, application, &|source, notes| print("note", source, notes))? {
             flags.extend(["--config".to_owned(), if name.starts_with('-') { format!("./{name}") } else { name }]);
         }
         if let Some(limit) = args.max_memory {
@@ -92,6 +89,19 @@ impl Settings {
         Err(refuse("--config", &[why.to_owned()], Error::InvalidFile))
     }
 
+    /// See [`Overrides::description`].
+    pub(crate) fn description(&self) -> Option<String> {
+        self.overrides.description()
+    }
+
+    /// The same without the notes, for a command that reads its scenarios before its settings.
+    pub(crate) fn description_of(args: &SettingArgs) -> Result<Option<String>> {
+        let mut overrides = Overrides::default();
+        add_assignments(&mut overrides, args)?;
+        add_files(&mut overrides, args, None, &|_, _| {})?;
+        Ok(overrides.description())
+    }
+
     pub(crate) fn describe(&self, scenario: &mut Scenario) {
         self.overrides.describe(&mut scenario.cluster.given);
     }
@@ -105,6 +115,11 @@ impl Settings {
 
     /// Changes the scenario, and checks that it can run to its end, or up to `until`.
     pub(crate) fn apply(&self, named: &str, scenario: &mut Scenario, until: Option<Duration>) -> Result<()> {
+        if self.overrides.has_topics() && (is_built_in(named) || is_swarm(named)) {
+            let why = "this scenario has its own topics, so it would not test those of --config; write a scenario \
+                file for your topics, or pass only the settings of the nodes";
+            return Err(refuse(named, &[why.to_owned()], Error::InvalidFile));
+        }
         scenario.cluster.software = self.software.clone();
         scenario.run.fail_fast &= !self.run_to_end;
         scenario.add_crashes_at_change(&self.crashes_at_change);
@@ -150,8 +165,20 @@ impl Settings {
     }
 }
 
-/// Reads the files of `--config`, and returns their names.
-fn add_files(overrides: &mut Overrides, args: &SettingArgs, application: Option<&Application>) -> Result<Vec<String>> {
+fn add_assignments(overrides: &mut Overrides, args: &SettingArgs) -> Result<()> {
+    let mut assignments = args.set.iter();
+    assignments
+        .try_for_each(|assignment| overrides.set(assignment))
+        .map_err(|why| refuse("--set", &[why], Error::Usage))
+}
+
+/// Reads the files of `--config`, and returns their names. `show` gets the notes about them.
+fn add_files(
+    overrides: &mut Overrides,
+    args: &SettingArgs,
+    application: Option<&Application>,
+    show: &dyn Fn(&str, &[String]),
+) -> Result<Vec<String>> {
     let of_compose =
         application.and_then(|application| application.options.system.clone().zip(application.compose.cluster.clone()));
     let mut files = Vec::from_iter(of_compose.map(|(name, text)| (name, text.into_bytes())));
@@ -178,7 +205,7 @@ fn add_files(overrides: &mut Overrides, args: &SettingArgs, application: Option<
         _ => "--config",
     };
     let borrowed: Vec<_> = files.iter().map(|(name, bytes)| (name.as_str(), bytes.as_slice())).collect();
-    print("note", source, &overrides.add_files(&borrowed).map_err(|why| refuse(source, &[why], Error::InvalidFile))?);
+    show(source, &overrides.add_files(&borrowed).map_err(|why| refuse(source, &[why], Error::InvalidFile))?);
     Ok(names)
 }
 

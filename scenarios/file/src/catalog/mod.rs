@@ -2,14 +2,16 @@
 
 pub(crate) mod release_suite;
 
-use super::diagnostics::Diagnostics;
-use super::read::{MAX_FILE_BYTES, parse, parse_for, unreadable};
-use super::supported::check_supported_for;
+use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
+use super::layers::Layers;
+use super::read::{MAX_FILE_BYTES, parse, parse_for, parse_layers, unreadable};
+use super::supported::check_layers;
 use crate::grammar::client_kind::ClientKind;
 use crate::grammar::scenario::Scenario;
 use crate::{stored, suggestions};
 use serde::Serialize;
 use std::path::Path;
+use toml::de::DeTable;
 
 /// The path and the text of each file. Simple topics come first.
 const CATALOG: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/catalog.rs"));
@@ -102,34 +104,63 @@ fn name_of(path: &'static str) -> &'static str {
 ///
 /// Every error in the file. A file that cannot be read is one error without a position.
 pub fn check(path: &Path) -> Result<Loaded, Diagnostics> {
-    check_for(ClientKind::Own, path)
+    check_for(ClientKind::Own, path, None)
 }
 
-pub fn check_for(clients: ClientKind, path: &Path) -> Result<Loaded, Diagnostics> {
-    load(clients, path, stored::is_stored)
+/// `described` is the result of [`crate::Overrides::description`]. The scenario builds on that, too.
+pub fn check_for(clients: ClientKind, path: &Path, described: Option<&str>) -> Result<Loaded, Diagnostics> {
+    load(clients, path, described, stored::is_stored)
 }
 
 /// Like [`check_for`], for a file that is known to be the scenario of a stored run, whatever its name is.
 pub fn check_stored(clients: ClientKind, path: &Path) -> Result<Loaded, Diagnostics> {
-    load(clients, path, |_, _| true)
+    load(clients, path, None, |_, _| true)
 }
 
-fn load(clients: ClientKind, path: &Path, is_stored: fn(&Path, &str) -> bool) -> Result<Loaded, Diagnostics> {
+fn load(
+    clients: ClientKind,
+    path: &Path,
+    described: Option<&str>,
+    is_stored: fn(&Path, &str) -> bool,
+) -> Result<Loaded, Diagnostics> {
     let file = path.display().to_string();
-    let text = open(path).and_then(|open| user_text::read_from(open, MAX_FILE_BYTES as u64));
-    let text = text.map_err(|error| unreadable(&file, error))?;
-    // The scenario in the folder of a run refers to each secret that it has used as a name.
-    let text =
-        String::from_utf8_lossy(&scenarios_program::secrets::known().restore_or_fill(text.as_bytes())).into_owned();
+    let text = read_text(path).map_err(|error| unreadable(&file, error))?;
+    let mut layers = Layers::new(&file, &text);
     let scenario = if is_stored(path, &text) {
         // Errors must name the lines of the file as it is written.
         parse_for(clients, &file, &stored::with_former_defaults(&text))
             .map_err(|errors| parse_for(clients, &file, &text).err().unwrap_or(errors))?
     } else {
-        parse_for(clients, &file, &text)?
+        add_base(&mut layers, path, &text)?;
+        described.into_iter().for_each(|text| layers.add_base("--config", text));
+        parse_layers(clients, &layers)?
     };
-    check_supported_for(clients, &file, &text, &scenario)?;
+    check_layers(clients, &layers, &scenario)?;
     Ok(Loaded { scenario, file, text })
+}
+
+/// Adds the file that `extends` names, if there is one.
+fn add_base(layers: &mut Layers, path: &Path, text: &str) -> Result<(), Diagnostics> {
+    let extends = |text| DeTable::parse(text).ok()?.into_inner().remove("extends");
+    let Some(value) = extends(text) else { return Ok(()) };
+    let refuse = |message: String| {
+        layers.diagnostics(vec![Diagnostic::new(DiagnosticKind::Reference, Some(value.span()), message)])
+    };
+
+    let name = value.get_ref().as_str().ok_or_else(|| refuse("`extends` needs the path of a file".to_owned()))?;
+    let base = path.with_file_name("").join(name);
+    let base_text = read_text(&base).map_err(|error| refuse(format!("cannot read {}: {error}", base.display())))?;
+    if extends(&base_text).is_some() {
+        return Err(refuse(format!("{} has an `extends` too, but only one level is allowed", base.display())));
+    }
+    layers.add_base(&base.display().to_string(), &base_text);
+    Ok(())
+}
+
+fn read_text(path: &Path) -> std::io::Result<String> {
+    let text = user_text::read_from(open(path)?, MAX_FILE_BYTES as u64)?;
+    // The scenario in the folder of a run refers to each secret that it has used as a name.
+    Ok(String::from_utf8_lossy(&scenarios_program::secrets::known().restore_or_fill(text.as_bytes())).into_owned())
 }
 
 #[allow(clippy::disallowed_methods, reason = "the command line reads a user's file before any simulation starts")]

@@ -12,6 +12,12 @@ pub fn schema() -> Value {
     if let Some(object) = schema.as_object_mut() {
         object.insert("title".into(), "A scenario of Kafka Trial".into());
     }
+    // A `Scenario` already contains its base.
+    schema["properties"]["extends"] = serde_json::json!({
+        "description": "The path of a file to build on, relative to this one. This file adds topics, workloads, steps \
+            and nemeses to those of the base, and replaces its other values.",
+        "type": "string",
+    });
     if let Some(step) = schema.pointer_mut("/definitions/Step") {
         close(step);
     }

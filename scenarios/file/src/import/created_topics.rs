@@ -1,6 +1,6 @@
-//! The topics that the jobs of a Compose project create.
+//! The topics that the jobs of a Compose project create, or that a file of `--config` describes.
 
-use crate::grammar::cluster::{Omitted, Topic};
+use crate::grammar::cluster::{Config, Omitted, Topic};
 use crate::grammar::kafka_configs::{self, ConfigScope, check_value, sentence};
 use crate::grammar::scenario::Scenario;
 use crate::grammar::values::config_value::ConfigValue;
@@ -64,9 +64,13 @@ impl CreatedTopic {
         }
     }
 
+    pub(super) fn typed_config(&self) -> Config {
+        self.config.iter().map(|(key, value)| (key.clone(), ConfigValue::typed(value))).collect()
+    }
+
     fn fill_settings(&self, topic: &mut Topic) {
-        for (key, value) in &self.config {
-            topic.config.entry(key.clone()).or_insert_with(|| ConfigValue::typed(value));
+        for (key, value) in self.typed_config() {
+            topic.config.entry(key).or_insert(value);
         }
     }
 }

@@ -8,6 +8,7 @@ pub(crate) mod created_topics;
 mod described_cluster;
 mod described_topics;
 pub(crate) mod key_effects;
+mod layout;
 pub(crate) mod overrides;
 pub(crate) mod properties;
 mod replication;

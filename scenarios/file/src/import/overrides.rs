@@ -6,6 +6,7 @@ use super::client_settings;
 use super::created_topics::CreatedTopic;
 use super::described_topics::stated_replicas;
 use super::key_effects::{Effect, can_matter, effect, is_simulated, known, set_default};
+use super::layout::Layout;
 use super::replication::{self, FACTOR};
 use super::size_keys::Size;
 use crate::grammar::cluster::Config;
@@ -19,7 +20,7 @@ use crate::grammar::values::config_value::ConfigValue;
 use crate::suggestions;
 use broker_node::KafkaKey;
 use reports::Assumption;
-use reports::AssumptionKind::Ignored;
+use reports::AssumptionKind::{Ignored, Unknown};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
@@ -31,6 +32,7 @@ pub struct Overrides {
     sizes: Vec<Size>,
     /// The topics of a Compose project.
     created: Vec<CreatedTopic>,
+    layout: Layout,
     /// All keys to which the files give a value.
     file_keys: Vec<String>,
     has_file: bool,
@@ -50,10 +52,21 @@ impl Overrides {
     /// Whether the user has given no setting.
     pub fn is_empty(&self) -> bool {
         !self.has_file
+            && !self.has_topics()
             && self.nodes.is_empty()
             && self.topics.is_empty()
             && self.clients.is_empty()
             && self.sizes.is_empty()
+    }
+
+    /// Whether the files describe any topic.
+    pub fn has_topics(&self) -> bool {
+        self.layout.topics().next().is_some()
+    }
+
+    /// The nodes and topics of the files, as the text of a scenario file on which the user's own builds.
+    pub fn description(&self) -> Option<String> {
+        self.layout.to_toml()
     }
 
     /// The number of replicas in a hunt. `factor` is the value of `default.replication.factor` in a file.
@@ -151,6 +164,16 @@ impl Overrides {
     /// A file cannot be read, or has a setting that could change a verdict and cannot be simulated.
     pub fn add_files(&mut self, files: &[(&str, &[u8])]) -> Result<Vec<String>, String> {
         let mut found = super::broker_configs::read_all(files, check_is_for_nodes)?;
+        self.layout = std::mem::take(&mut found.layout);
+        found.notes.splice(..0, self.layout.note());
+        for (key, replicas) in &self.layout.internal_replicas {
+            self.nodes.entry((*key).to_owned()).or_insert(ConfigValue::Integer((*replicas).into()));
+        }
+        if !found.has_nodes() {
+            let text = "No file has the settings of your brokers, so the scenario decides them.";
+            self.assumptions.extend(found.assumptions.into_iter().chain([Unknown.decisive(text.to_owned())]));
+            return Ok(found.notes);
+        }
         if let Some(laptops) = self.laptops {
             found.ignore_replication(laptops);
             let stated = found.listed();
@@ -240,7 +263,7 @@ impl Overrides {
     /// The settings of brokers, if they come from a file and nothing else is changed. The swarm draws around those.
     pub fn kept_by_swarm(&self) -> Option<&Config> {
         let mut others = self.topics.keys().chain(self.clients.keys());
-        (self.has_file && self.sizes.is_empty() && others.all(|key| self.nodes.contains_key(key)))
+        (self.has_file && self.sizes.is_empty() && !self.has_topics() && others.all(|key| self.nodes.contains_key(key)))
             .then_some(&self.nodes)
     }
 
@@ -298,7 +321,10 @@ impl Overrides {
             self.replace_topic_settings(scenario);
         }
         self.created.iter().for_each(|topic| topic.replicate(scenario, is_built_in));
+        self.layout.add_topics_to(scenario);
         let lines = self.change(scenario);
+        let differences = self.layout.assumptions(scenario);
+        scenario.cluster.given.assumptions.extend(differences);
 
         if self.has_file && original.cluster.has_store() && !scenario.cluster.has_store() {
             let remedy = "try --set remote.log.storage.system.enable=true";

@@ -17,16 +17,17 @@ use crate::grammar::scenario::DiskModel;
 use crate::grammar::scenario::*;
 use crate::grammar::values::predicate::Predicate;
 use crate::grammar::values::quantity::SimDuration;
+use crate::layers::Layers;
 use crate::suggestions;
 use action::{read_nemesis, read_predicate, read_step};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::str::FromStr;
 use toml::de::{DeTable, DeValue};
 use workload::read_workloads;
 
 /// Longer files are rejected.
-pub const MAX_FILE_BYTES: usize = 1 << 20;
+pub const MAX_FILE_BYTES: usize = 16 << 20;
 
 /// Reads a scenario. `file` is its name in error messages.
 ///
@@ -61,6 +62,19 @@ pub fn parse_for(clients: ClientKind, file: &str, text: &str) -> Result<Scenario
         }));
     }
     if errors.is_empty() { Ok(scenario) } else { Err(Diagnostics::new(file, text, errors)) }
+}
+
+/// Reads a scenario that may build on other files.
+pub(crate) fn parse_layers(clients: ClientKind, layers: &Layers) -> Result<Scenario, Diagnostics> {
+    let Some(document) = layers.document() else {
+        let broken = layers.files().find(|(_, text)| DeTable::parse(text).is_err());
+        let (file, text) = broken.expect("a file is not valid TOML");
+        return parse_for(clients, file, text);
+    };
+    let errors = Errors::default();
+    let scenario = read_scenario(Fields::of_document(&document, &errors), clients);
+    let errors = errors.into_vec();
+    if errors.is_empty() { Ok(scenario) } else { Err(layers.diagnostics(errors)) }
 }
 
 /// Reads a scenario from the bytes of a file, which may be anything.
@@ -108,17 +122,22 @@ fn read_scenario(mut fields: Fields<'_>, clients: ClientKind) -> Scenario {
         let items = value.list("words")?;
         items.iter().map(read_name).collect()
     });
+    if let Some(value) = fields.get("extends").filter(|value| value.text().is_some()) {
+        value
+            .contradicts("`extends` works only in a file that `trial` reads from disk", "copy the base into this text");
+    }
     references.defaults = fields.or("defaults", Preset::default(), |value| value.choice(&presets));
     let cluster = fields.get("cluster").and_then(|value| read_cluster(&value)).unwrap_or_default();
     let topic_values = fields.get("topic").map(|value| value.tables()).unwrap_or_default();
     let mut topics = Vec::new();
+    let mut names = BTreeSet::new();
     for value in &topic_values {
         let Some(mut topic_fields) = value.table("`[[topic]]`".to_string()) else {
             continue;
         };
         if let Some(mut topic) = read_topic(&mut topic_fields) {
             topic.take_defaults(&cluster);
-            check_topic(&topic, &mut topic_fields, &topics, &cluster);
+            check_topic(&topic, &mut topic_fields, &mut names, &cluster);
             references.topics.borrow_mut().push(topic.clone());
             topics.push(topic);
         }
@@ -233,8 +252,8 @@ fn read_rack(value: &Value<'_>) -> Option<String> {
 }
 
 /// Checks a topic against the cluster and the topics before it.
-fn check_topic(topic: &Topic, fields: &mut Fields<'_>, before: &[Topic], cluster: &Cluster) {
-    if before.iter().any(|other| other.name == topic.name)
+fn check_topic(topic: &Topic, fields: &mut Fields<'_>, before: &mut BTreeSet<String>, cluster: &Cluster) {
+    if !before.insert(topic.name.clone())
         && let Some(value) = fields.get("name")
     {
         value.contradicts(format!("duplicate topic `{}`", topic.name), "rename one of them");
@@ -388,7 +407,7 @@ fn read_expect<'a>(value: &Value<'a>, run: &Run, references: &References<'a>) ->
         ])
     });
     let converges_within = fields.get("converges-within").and_then(|value| value.parse());
-    let at_most = fields.or("at-most", BTreeMap::new(), crate::grammar::limits::read_limits);
+    let at_most = fields.or("at-most", BTreeMap::new(), |value| crate::grammar::limits::read_limits(value, references));
     fields.finish();
     Some(Expect { verdict, checks, marks, by, allowed, converges_within, at_most })
 }

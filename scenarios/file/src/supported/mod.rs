@@ -4,13 +4,15 @@ mod internal_topics;
 mod operations;
 
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
-use crate::grammar::action::Trigger;
 use crate::grammar::action::event::EventKind;
 use crate::grammar::action::external_clients::{GUEST_ACTIONS, OUTSIDE_ACTIONS};
+use crate::grammar::action::{Action, Trigger};
 use crate::grammar::client_kind::ClientKind;
 use crate::grammar::cluster::Config;
 use crate::grammar::kafka_configs::{ConfigScope, check_value};
 use crate::grammar::scenario::Scenario;
+use crate::layers::Layers;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use toml::de::{DeTable, DeValue};
 
@@ -35,6 +37,10 @@ pub fn check_supported_for(
     text: &str,
     scenario: &Scenario,
 ) -> Result<(), Diagnostics> {
+    check_layers(clients, &Layers::new(file, text), scenario)
+}
+
+pub(crate) fn check_layers(clients: ClientKind, layers: &Layers, scenario: &Scenario) -> Result<(), Diagnostics> {
     let mut found = find_unsupported(scenario);
     match clients {
         ClientKind::Own => found.extend(needs_outside_clients(scenario)),
@@ -50,15 +56,26 @@ pub fn check_supported_for(
             ));
         }
     }
+    for (index, step) in scenario.steps.iter().enumerate() {
+        if let Action::RollingUpgrade(roll) | Action::RollingRollback(roll) = &step.action
+            && roll.down.is_some()
+        {
+            let path = vec![At::Key("step"), At::Item(index), At::Key(step.action.word()), At::Key("down")];
+            found.push((
+                path,
+                Diagnostic::new(DiagnosticKind::Unsupported, None, "only `rolling-restart` has a `down`"),
+            ));
+        }
+    }
     if found.is_empty() {
         return Ok(());
     }
-    let document = DeTable::parse(text).ok();
+    let document = layers.document();
     let errors = found.into_iter().map(|(path, mut diagnostic)| {
         diagnostic.span = document.as_ref().and_then(|document| locate(document.get_ref(), &path));
         diagnostic
     });
-    Err(Diagnostics::new(file, text, errors.collect()))
+    Err(layers.diagnostics(errors.collect()))
 }
 
 /// Lines that name the scenario's settings without an effect, and those that a real cluster refuses.
@@ -79,13 +96,15 @@ pub fn config_warnings(scenario: &Scenario) -> Vec<String> {
 /// The first of Kafka's rules that the settings break, in some order of the steps. Such a scenario runs all the same.
 pub fn broken_rule(scenario: &Scenario) -> Option<String> {
     let changes = scenario.steps.iter().filter_map(|step| match &step.action {
-        super::Action::AlterConfig(change) => Some((change.topic.as_ref(), &change.config)),
+        Action::AlterConfig(change) => Some((change.topic.as_ref(), &change.config)),
         _ => None,
     });
     let of_topics = scenario.all_topics().map(|topic| (Some(&topic.name), &topic.config));
     let all: Vec<_> = of_topics.chain([(None, &scenario.cluster.config)]).chain(changes).collect();
+    let mut by_topic = BTreeMap::<_, Vec<_>>::new();
+    all.iter().for_each(|(topic, config)| by_topic.entry(topic).or_default().push(config));
     for (topic, config) in &all {
-        for (_, earlier) in all.iter().filter(|(other, _)| other == topic) {
+        for earlier in &by_topic[topic] {
             let values = |key: &str| config.get(key).or(earlier.get(key)).map(ToString::to_string);
             for key in config.keys() {
                 if let Err(problem) = broker_core::metadata::check_rules(key, &values) {

@@ -76,10 +76,13 @@ pub(crate) fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: C
             replicas: state.replicas.iter().filter_map(|node| replicas.remove(&(partition, *node))).collect(),
         })
         .collect();
-    let brokers = cluster.hosts.keys().filter(|node| node.0 <= 100 && is_up(cluster, **node)).map(|node| BrokerEnd {
-        node: *node,
-        unfenced: cluster.shared.view(|view| view.unfenced.get(node).copied().unwrap_or(false)),
-    });
+    let brokers =
+        cluster.hosts.keys().filter(|node| !scenarios_file::is_controller_id(**node) && is_up(cluster, **node)).map(
+            |node| BrokerEnd {
+                node: *node,
+                unfenced: cluster.shared.view(|view| view.unfenced.get(node).copied().unwrap_or(false)),
+            },
+        );
     EndState {
         partitions,
         metadata_logs,

@@ -4,7 +4,7 @@ use broker_env::watch;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{GroupId, TopicPartition};
 use checker::{SessionId, SimTime};
-use scenarios_file::{NemesisRule, Scenario};
+use scenarios_file::{NemesisRule, Scenario, Workload};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// What a consumer has to do.
@@ -38,6 +38,15 @@ pub struct Members {
     pauses: Mutex<LeanMap<String, SimTime>>,
     /// The partitions for which each group has ever committed an offset.
     committed: Mutex<LeanSet<(GroupId, TopicPartition)>>,
+    placed: Mutex<Vec<PlacedClient>>,
+}
+
+/// A producer or a consumer that runs in a rack.
+#[derive(Clone)]
+pub(crate) struct PlacedClient {
+    pub(crate) name: String,
+    pub(crate) rack: String,
+    pub(crate) workload: Workload,
 }
 
 struct Consumer {
@@ -86,6 +95,10 @@ pub(crate) fn spare_consumers(scenario: &Scenario, group: &str) -> u32 {
 }
 
 impl Members {
+    pub(crate) fn placed(&self) -> MutexGuard<'_, Vec<PlacedClient>> {
+        self.placed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn note_commit(&self, group: &GroupId, offsets: &[broker_client::CommittedPartition]) {
         let stored = offsets.iter().filter(|offset| offset.error == Some(broker_types::ErrorCode::None));
         let mut committed = self.committed.lock().unwrap_or_else(PoisonError::into_inner);

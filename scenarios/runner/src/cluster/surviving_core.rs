@@ -34,7 +34,7 @@ pub fn draw(cluster: &Cluster, spare: usize) -> BTreeSet<NodeId> {
     let mut core: BTreeSet<NodeId> = order.iter().copied().collect();
     let mut brokers = spare;
     for node in order {
-        let is_broker = node.0 <= 100;
+        let is_broker = !scenarios_file::is_controller_id(node);
         if is_broker && brokers == 0 {
             continue;
         }

@@ -1,10 +1,12 @@
-//! Faults of producers, and of consumers that are members of a group.
+//! Faults of producers, of the members of groups, and of the clients in a rack.
 
 use super::{Due, Faults, Fired};
-use crate::cluster::group_members::Members;
+use crate::cluster::group_members::{Members, PlacedClient};
 use crate::history::moment;
 use rand_core::Rng;
+use reports::FaultKind;
 use reports::hit::Client::Workload;
+use scenarios_file::Target;
 use sim::{HostId, ProcessState};
 
 /// The clients of which a fault hits one.
@@ -35,6 +37,10 @@ impl Faults<'_> {
 
     pub(super) fn pause_client(&mut self, step: &Fired, client: Client<'_>) {
         let Some((record, host)) = self.choose(step, client) else { return };
+        self.pause_host(step, record, host);
+    }
+
+    fn pause_host(&mut self, step: &Fired, record: usize, host: HostId) {
         let now = moment(self.cluster.world.now());
         self.cluster.shared.members.paused(&self.cluster.world.name(host), now);
         if self.cluster.world.pause(host) {
@@ -46,12 +52,68 @@ impl Faults<'_> {
 
     pub(super) fn crash_client(&mut self, step: &Fired, client: Client<'_>) {
         let Some((record, host)) = self.choose(step, client) else { return };
-        if self.cluster.world.crash(host) {
+        self.stop_host(step, record, host, false);
+    }
+
+    fn stop_host(&mut self, step: &Fired, record: usize, host: HostId, loses_power: bool) {
+        let world = &self.cluster.world;
+        let has_stopped = if loses_power { world.power_loss(host) } else { world.crash(host) };
+        if has_stopped {
             self.scene.recorder.crashed(&self.cluster.world.name(host), self.scene.now());
             self.record_stop(host);
             self.count(record, "clients stopped");
         }
         self.plan_end(step, Due::StartClient { record, host });
+    }
+
+    fn placed_in(&self, target: &Target) -> Vec<(PlacedClient, HostId)> {
+        let Target::Rack(rack) = target else { return Vec::new() };
+        let placed = self.cluster.shared.members.placed();
+        let in_rack = placed.iter().filter(|client| client.rack == *rack);
+        in_rack.filter_map(|client| Some((client.clone(), self.cluster.world.find(&client.name)?))).collect()
+    }
+
+    /// The hosts of the clients in a rack. Any other target has none.
+    pub(super) fn clients_in(&self, target: &Target) -> Vec<HostId> {
+        self.placed_in(target).into_iter().map(|(_, host)| host).collect()
+    }
+
+    /// The hosts of the clients in all racks.
+    pub(super) fn clients_in_racks(&self) -> Vec<HostId> {
+        self.cluster.shared.members.placed().iter().filter_map(|client| self.cluster.world.find(&client.name)).collect()
+    }
+
+    /// A shutdown or a wipe of a rack is an operator's work on its nodes, so it spares the clients.
+    pub(super) fn stop_clients_in(&mut self, step: &Fired, target: &Target, loses_power: bool) {
+        if matches!(step.kind, FaultKind::Crash | FaultKind::PowerLoss) {
+            for (record, host) in self.record_rack(step, target, [FaultKind::CrashProducer, FaultKind::CrashClient]) {
+                self.stop_host(step, record, host, loses_power);
+            }
+        }
+    }
+
+    pub(super) fn pause_clients_in(&mut self, step: &Fired, target: &Target) {
+        for (record, host) in self.record_rack(step, target, [FaultKind::PauseProducer, FaultKind::PauseClient]) {
+            self.pause_host(step, record, host);
+        }
+    }
+
+    /// Starts a record for each running client in a rack, with the first kind for a producer.
+    fn record_rack(&mut self, step: &Fired, target: &Target, kinds: [FaultKind; 2]) -> Vec<(usize, HostId)> {
+        let mut clients = self.placed_in(target);
+        clients.retain(|(_, host)| self.cluster.world.state(*host) == ProcessState::Up);
+        let records = clients.into_iter().map(|(PlacedClient { name, workload, .. }, host)| {
+            let written =
+                if let scenarios_file::Workload::Produce(producers) = &workload { Some(producers) } else { None };
+            let kind = kinds[usize::from(written.is_none())];
+            let record = self.record(&Fired { kind, required: false, ..*step }, format!("{name} in {target}"));
+            let hit = &mut self.records[record].hit;
+            hit.topic = written.map(|producers| producers.topic.clone());
+            hit.group = workload.membership().map(|(_, members)| members.group);
+            hit.client = Some(Workload(name));
+            (record, host)
+        });
+        records.collect()
     }
 
     /// Adds the end of a consumer's work to the history.

@@ -3,7 +3,7 @@
 use super::Faults;
 use broker_types::NodeId;
 use checker::Conditions;
-use scenarios_file::FIRST_CONTROLLER_ID;
+use scenarios_file::is_controller_id;
 use sim::{ClockFault, DiskFault, Fault, HostId, NetworkFault, ProcessState};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -74,7 +74,7 @@ impl Faults<'_> {
         let (world, shared, nodes) = (&self.cluster.world, &self.cluster.shared, &self.cluster.hosts);
         let mut conditions = Conditions::default();
         for (node, host) in nodes {
-            let is_settled = node.0 >= FIRST_CONTROLLER_ID || shared.view(|view| view.settled.contains(node));
+            let is_settled = is_controller_id(*node) || shared.view(|view| view.settled.contains(node));
             if world.state(*host) != ProcessState::Up || !shared.is_running(*node) || !is_settled {
                 conditions.down.insert(*node);
             }

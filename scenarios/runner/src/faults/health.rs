@@ -4,7 +4,7 @@ use super::Faults;
 use broker_types::NodeId;
 use broker_types::lean::LeanMap;
 use checker::{Conditions, Health, Process};
-use scenarios_file::FIRST_CONTROLLER_ID;
+use scenarios_file::is_controller_id;
 use sim::{ClockFault, Fault, ProcessState, SimTime};
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ impl Faults<'_> {
             Health { severed: self.cut.severed.clone(), degraded: self.cut.degraded.clone(), ..Health::default() };
 
         for (&node, &host) in &self.cluster.hosts {
-            let is_starting = node.0 < FIRST_CONTROLLER_ID && !shared.view(|view| view.settled.contains(&node));
+            let is_starting = !is_controller_id(node) && !shared.view(|view| view.settled.contains(&node));
             let process = match world.state(host) {
                 ProcessState::Up if is_starting => Process::Starting,
                 ProcessState::Up => Process::Running,

@@ -9,6 +9,7 @@ pub mod nemesis;
 mod node_edits;
 mod operations;
 mod results;
+mod rolling_restart;
 mod targets;
 mod transaction_version;
 mod triggers;
@@ -30,11 +31,12 @@ use nemesis::{Origin, Schedule, ScheduledStep};
 use reports::FaultKind;
 use reports::FaultLine;
 use reports::hit::{Hit, Messages};
+use rolling_restart::Roll;
 use scenarios_file::{
     Action, Api, DelayedRequestFault, DurationRange, Event, GroupOnly, RequestFault, SignedDuration, Target, Trigger,
 };
 use sim::{ClockFault, DiskFault, Fault, FaultId, HostId, NetworkFault, SimTime, StoreFault};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use targets::describe;
 
@@ -120,12 +122,10 @@ enum Due {
         record: usize,
         level: u8,
     },
-    /// The next node of a rolling restart shuts down or starts.
-    Roll {
-        record: usize,
-        nodes: VecDeque<NodeId>,
-        pause: Duration,
-    },
+    /// The next node of a rolling restart shuts down, or has to end its shutdown.
+    Roll(Roll),
+    /// The downtime of that node is over.
+    RollOn(Roll),
 }
 
 /// Carries out the schedule of one run.
@@ -155,6 +155,8 @@ pub struct Faults<'a> {
     operations: Vec<operations::Operation>,
     departures: operations::Departures,
     upgrades: upgrades::Upgrades,
+    /// How many nodes each rolling restart has not begun to restart, by its record.
+    not_restarted: BTreeMap<usize, usize>,
     /// The run is in its last phases.
     have_ended: bool,
     rotting: Vec<bit_rot::Rot>,
@@ -198,6 +200,7 @@ impl<'a> Faults<'a> {
             departures: operations::Departures::default(),
             have_ended: false,
             upgrades: upgrades::Upgrades::default(),
+            not_restarted: BTreeMap::new(),
             rotting: Vec::new(),
             edits: Vec::new(),
             cut: conditions::CutLinks::default(),
@@ -271,7 +274,8 @@ impl<'a> Faults<'a> {
             Due::Operations => self.advance_operations(),
             Due::Upgrades => self.advance_upgrades(),
             Due::Finalized { record, level } => self.check_transaction_version(record, level),
-            Due::Roll { record, nodes, pause } => self.roll(record, nodes, pause),
+            Due::Roll(roll) => self.roll(roll),
+            Due::RollOn(roll) => self.roll_on(roll),
         }
     }
 
@@ -476,13 +480,14 @@ impl<'a> Faults<'a> {
             Action::Shutdown(fault) => self.stop(&step, &fault.node, Stop::Shutdown),
             Action::Restart(fault) => {
                 let (record, nodes) = self.record_on(&step, &fault.node);
-                self.roll(record, nodes.into(), Duration::ZERO);
+                self.roll(Roll { record, nodes: nodes.into(), pause: Duration::ZERO, down: None });
             }
             Action::RollingRestart(restart) => {
                 let nodes = self.resolve_in_turn(&restart.nodes);
                 let names: Vec<String> = nodes.iter().map(|node| node_name(*node)).collect();
                 let record = self.record_of(&step, names.join(", "), nodes.clone());
-                self.roll(record, nodes.into(), restart.pause.0);
+                let down = restart.down.map(|down| down.0);
+                self.roll(Roll { record, nodes: nodes.into(), pause: restart.pause.0, down });
             }
             _ if scenarios_file::UPGRADE_ACTIONS.contains(&step.kind.word()) => self.upgrade(&step, &action),
             Action::Pause(fault) => self.pause(&step, &fault.node),
@@ -494,7 +499,7 @@ impl<'a> Faults<'a> {
             }
             Action::Isolate(fault) => {
                 let (record, nodes) = self.record_on(&step, &fault.node);
-                let hosts = self.hosts_of(&fault.node, &nodes);
+                let hosts = [self.hosts_of(&fault.node, &nodes), self.clients_in(&fault.node)].concat();
                 self.install(record, NetworkFault::Isolate { hosts });
                 self.end_after(record, step.lasts);
             }
@@ -651,6 +656,7 @@ impl<'a> Faults<'a> {
                 self.plan(now + down, Due::Start { record: Some(record), node });
             }
         }
+        self.stop_clients_in(step, target, matches!(how, Stop::PowerLoss));
     }
 
     fn pause(&mut self, step: &Fired, target: &Target) {
@@ -667,6 +673,7 @@ impl<'a> Faults<'a> {
                 self.plan(at, Due::Resume { record, host });
             }
         }
+        self.pause_clients_in(step, target);
     }
 
     /// A process that goes on, or ends, does so for all pauses that have hit it.
@@ -674,38 +681,6 @@ impl<'a> Faults<'a> {
         for pause in self.records.iter_mut().filter(|one| one.kind == FaultKind::Pause && one.nodes == [node]) {
             pause.to.get_or_insert(self.cluster.world.now());
         }
-    }
-
-    /// Shuts down the first node, starts it once its process has ended, and goes on with the next one after a pause.
-    fn roll(&mut self, record: usize, mut nodes: VecDeque<NodeId>, pause: Duration) {
-        let now = self.cluster.world.now();
-        nodes.retain(|node| !self.departures.is_out(*node));
-        let Some(node) = nodes.front().copied() else {
-            self.records[record].to = Some(now);
-            return;
-        };
-        let host = self.host(node);
-        let world = &self.cluster.world;
-        if world.is_up(host) {
-            let asked = self.cluster.shared.ask_to_stop(node);
-            self.cluster.shared.stopped(node);
-            if asked {
-                self.count(record, "nodes stopped");
-            }
-            self.plan(now + Duration::from_millis(50), Due::Roll { record, nodes, pause });
-            return;
-        }
-        world.start(host);
-        // A node that was down for good is back.
-        let is_stop =
-            |kind| matches!(kind, FaultKind::Crash | FaultKind::PowerLoss | FaultKind::Wipe | FaultKind::Shutdown);
-        for stop in self.records.iter_mut().filter(|stop| is_stop(stop.kind) && stop.nodes == [node]) {
-            stop.to.get_or_insert(now);
-        }
-        self.count(record, "nodes started");
-        nodes.pop_front();
-        let pause = pause.max(Duration::from_millis(50));
-        self.plan(now + pause, Due::Roll { record, nodes, pause });
     }
 
     fn link(

@@ -7,7 +7,7 @@ use super::targets::describe;
 use super::{Due, ENDING, Faults, Fired};
 use broker_types::NodeId;
 use rand_core::Rng;
-use scenarios_file::{Action, FIRST_CONTROLLER_ID, FileDamage, NodeChange};
+use scenarios_file::{Action, FileDamage, NodeChange, is_controller_id};
 
 #[derive(Clone)]
 pub(super) struct NodeEdit {
@@ -110,13 +110,13 @@ impl Faults<'_> {
                 return None;
             }
             NodeChange::NewFirstDirectory => "a new first entry in log.dirs",
-            NodeChange::DropDirectory if node.0 >= FIRST_CONTROLLER_ID => return None,
+            NodeChange::DropDirectory if is_controller_id(node) => return None,
             NodeChange::DropDirectory => {
                 self.cluster.directories_changed(node);
                 "without the last entry of log.dirs"
             }
             // Until the first copy, no store is the wrong one.
-            NodeChange::Store if node.0 >= FIRST_CONTROLLER_ID || !self.cluster.has_used_store() => return None,
+            NodeChange::Store if is_controller_id(node) || !self.cluster.has_used_store() => return None,
             NodeChange::Store => "another, empty object store",
             NodeChange::Address => "other ports",
             NodeChange::Password => "another user and password",

@@ -55,9 +55,17 @@ impl Faults<'_> {
         let idle = lines.iter().find(|line| if step.required { line.required && !line.has_effect() } else { is_idle });
 
         let the = if step.required { "the required" } else { "the optional" };
+        let mut rolls =
+            self.not_restarted.iter().filter(|(record, _)| self.records[**record].scheduled == Some(scheduled));
+        let not_restarted = rolls.find(|(_, left)| step.required && **left > 0);
         let why = match idle {
             _ if !self.fired[scheduled] => format!("{the} {} never fired", step.action.word()),
             Some(line) => format!("{the} {} of {} had no effect", line.kind, line.target),
+            None if let Some((_, left)) = not_restarted => format!(
+                "the run ended before the {} had reached its last {}; raise `duration`",
+                step.action.word(),
+                reports::text::counted(*left as u64, "node")
+            ),
             None => return Fault.held(&name, 1),
         };
         Fault.missing(&name, &format!("fault without effect: {why}")).required_if(step.required)

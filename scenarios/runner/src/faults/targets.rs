@@ -5,12 +5,8 @@ use crate::cluster::PartitionView;
 use crate::node_names::node_name;
 use broker_types::{CoordinatorKind, NodeId, TopicPartition};
 use rand_core::Rng;
-use scenarios_file::{FIRST_CONTROLLER_ID, Partition, Target, Targets, broker_id};
+use scenarios_file::{FIRST_CONTROLLER_ID, Partition, Target, Targets, broker_id, is_controller_id};
 use sim::{HostId, NetworkFault};
-
-fn is_controller(node: NodeId) -> bool {
-    node.0 >= FIRST_CONTROLLER_ID
-}
 
 impl Faults<'_> {
     pub(super) fn host(&self, node: NodeId) -> HostId {
@@ -46,8 +42,8 @@ impl Faults<'_> {
                 let is_in_rack = |node: &NodeId| self.cluster.racks.get(node).is_some_and(|own| own == rack);
                 hosts.keys().copied().filter(is_in_rack).collect()
             }
-            Target::AnyBroker => self.draw_node(&|node| !is_controller(node)),
-            Target::AnyController => self.draw_node(&is_controller),
+            Target::AnyBroker => self.draw_node(&|node| !is_controller_id(node)),
+            Target::AnyController => self.draw_node(&is_controller_id),
             Target::AnyNode => self.draw_node(&|_| true),
             Target::All => hosts.keys().copied().collect(),
             Target::GroupCoordinator(group) => {
@@ -80,7 +76,8 @@ impl Faults<'_> {
         for nodes in &named {
             let is_free =
                 |node| !replicas.contains(&node) && !named.iter().flatten().flatten().any(|other| *other == node);
-            let nodes = nodes.clone().unwrap_or_else(|| self.draw_node(&|node| !is_controller(node) && is_free(node)));
+            let nodes =
+                nodes.clone().unwrap_or_else(|| self.draw_node(&|node| !is_controller_id(node) && is_free(node)));
             replicas.extend(nodes.into_iter().filter(|node| !replicas.contains(node)).collect::<Vec<_>>());
         }
         replicas
@@ -92,8 +89,8 @@ impl Faults<'_> {
         let mut nodes = Vec::new();
         for target in &targets.0 {
             let more: Vec<NodeId> = match target {
-                Target::AnyBroker => hosts.keys().copied().filter(|node| !is_controller(*node)).collect(),
-                Target::AnyController => hosts.keys().copied().filter(|node| is_controller(*node)).collect(),
+                Target::AnyBroker => hosts.keys().copied().filter(|node| !is_controller_id(*node)).collect(),
+                Target::AnyController => hosts.keys().copied().filter(|node| is_controller_id(*node)).collect(),
                 Target::AnyNode => hosts.keys().copied().collect(),
                 target => self.resolve(target),
             };
@@ -109,7 +106,7 @@ impl Faults<'_> {
             Target::Clients => self.clients.clone(),
             target => {
                 let nodes = self.resolve(target);
-                self.hosts_of(target, &nodes)
+                [self.hosts_of(target, &nodes), self.clients_in(target)].concat()
             }
         }
     }
@@ -139,7 +136,11 @@ impl Faults<'_> {
                     sides.push(side);
                 }
                 if let Some(at) = partition.groups.iter().position(|group| group.contains(&Target::Rest)) {
-                    let rest = self.cluster.hosts.values().copied().filter(|host| !named.contains(host));
+                    // The clients in racks take a side only if the partition is between racks.
+                    let splits_racks =
+                        partition.groups.iter().flatten().any(|target| matches!(target, Target::Rack(_)));
+                    let clients = if splits_racks { self.clients_in_racks() } else { Vec::new() };
+                    let rest = self.cluster.hosts.values().copied().chain(clients).filter(|host| !named.contains(host));
                     sides[at].extend(rest);
                 }
                 let sides_by_name: Vec<String> = sides.iter().map(|side| self.names(side)).collect();
@@ -162,7 +163,7 @@ impl Faults<'_> {
                         .cluster
                         .hosts
                         .iter()
-                        .filter(|(node, _)| !middle.contains(node) && is_controller(**node) == controllers);
+                        .filter(|(node, _)| !middle.contains(node) && is_controller_id(**node) == controllers);
                     for (turn, (_, host)) in others.enumerate() {
                         if turn % 2 == 0 { left.push(*host) } else { right.push(*host) }
                     }

@@ -5,7 +5,7 @@
 use super::{Due, ENDING, Faults, Fired};
 use crate::node_names::node_name;
 use broker_types::{NodeId, TopicIdPartition};
-use scenarios_file::{Action, FIRST_CONTROLLER_ID, METADATA_VERSION};
+use scenarios_file::{Action, METADATA_VERSION, is_controller_id};
 use sim::SimTime;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -142,7 +142,7 @@ impl Faults<'_> {
     /// Whether a node has the metadata of its start, and a broker is back in all its ISRs.
     fn is_in_sync(&self, node: NodeId) -> bool {
         let shared = &self.cluster.shared;
-        if node.0 >= FIRST_CONTROLLER_ID {
+        if is_controller_id(node) {
             return shared.metadata_end(node) > shared.view(|view| view.starts.get(&node).map(|(_, end)| *end));
         }
         shared.view(|view| {

@@ -21,6 +21,7 @@ pub(crate) use producers::producer_ids::ProducerIds;
 pub use recording::request_watcher::{RequestWatcher, WatchedRequest};
 
 use crate::cluster::Shared;
+use crate::cluster::group_members::PlacedClient;
 use crate::cluster::group_members::planned_with;
 use crate::history::Recorder;
 use crate::history::wire::Origin;
@@ -199,6 +200,8 @@ fn of_workload(index: usize, main: ClientMain) -> ClientMain {
 /// The clients of the scenario, with unique names.
 pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, ClientMain)> {
     let mut clients: Vec<(&str, ClientMain)> = Vec::new();
+    // The index of each client's workload.
+    let mut owners = Vec::new();
     // The numbers go on from one workload to the next. Otherwise their producers would fence each other, or share accounts.
     let (mut banks, mut appenders, mut accounts, mut producers) = (0, 0, 0, LeanMap::<String, u32>::new());
     let mut next_id = |prefix: &str| {
@@ -277,6 +280,7 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
         }
         let added = clients.split_off(first);
         clients.extend(added.into_iter().map(|(kind, main)| (kind, of_workload(index, main))));
+        owners.resize(clients.len(), index);
     }
     let is_controlled = scene.shared.mailbox(|mailbox| !mailbox.ports.is_empty());
     for (index, order) in planned_with(scenario, if is_controlled { JOINING_BY_HAND } else { 0 }) {
@@ -298,12 +302,20 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
             _ => continue,
         };
         clients.push(("member", of_workload(index, main)));
+        owners.push(index);
     }
     let mut counts: LeanMap<&str, u32> = LeanMap::new();
-    let named = clients.into_iter().map(|(kind, main)| {
+    let mut earlier = vec![0; scenario.workloads.len()];
+    let named = clients.into_iter().zip(owners).map(|((kind, main), index)| {
         let count = counts.entry(kind).or_default();
         *count += 1;
-        (format!("{kind}-{count}"), main)
+        let (name, workload) = (format!("{kind}-{count}"), &scenario.workloads[index]);
+        if let Some(rack) = workload.rack_of(earlier[index]) {
+            let placed = PlacedClient { name: name.clone(), rack: rack.to_owned(), workload: workload.clone() };
+            scene.shared.members.placed().push(placed);
+        }
+        earlier[index] += 1;
+        (name, main)
     });
     named.collect()
 }

@@ -135,7 +135,7 @@ impl Causes<'_> {
 
     /// The sessions of a broker that the controller has waited for in vain, and that ended within `window`.
     fn fencings(&self, node: NodeId, id: TopicIdPartition, window: Span) -> Vec<Cause> {
-        let causes = self.cluster.seen_during(window).filter_map(|(at, fact)| {
+        let causes = self.cluster.timeouts_during(None, window).filter_map(|(at, fact)| {
             let Observation::Fencing(fencing) = fact else { return None };
             let FencingReason::Timer(timer) = fencing.reason else { return None };
             (fencing.broker == node).then(|| {
@@ -158,9 +158,9 @@ impl Causes<'_> {
 
     /// The times that a leader has given these followers to catch up, if they ended within `window`.
     fn shrinks(&self, id: TopicIdPartition, replicas: &[NodeId], window: Span) -> Vec<Cause> {
-        let causes = self.cluster.seen_during(window).filter_map(|(at, fact)| {
+        let causes = self.cluster.timeouts_during(Some(id), window).filter_map(|(at, fact)| {
             let Observation::ReplicasLagging(lagging) = fact else { return None };
-            (lagging.partition == id && lagging.replicas.iter().any(|node| replicas.contains(node))).then(|| {
+            lagging.replicas.iter().any(|node| replicas.contains(node)).then(|| {
                 let replicas = self.names(&lagging.replicas);
                 let text = format!("the leader asks to remove {} from the ISR", text::list(&replicas));
                 let claim = Claim::Lagging { partition: self.run.partition_name(id), replicas };

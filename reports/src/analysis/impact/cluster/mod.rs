@@ -26,6 +26,8 @@ pub(super) struct Cluster<'a> {
     pub(super) faults: Vec<FaultLine>,
     /// When nodes had no process, or were paused.
     pub(super) stops: Vec<Absence>,
+    /// The facts about timers that have run out, by the partition that they concern. A fencing concerns none.
+    timeouts: LeanMap<Option<TopicIdPartition>, Vec<(Duration, &'a Observation)>>,
 
     /// Which member of each group consumed each partition, and when.
     pub tenures: Vec<(&'a str, TopicIdPartition, Vec<checker::Tenure>)>,
@@ -58,8 +60,17 @@ impl<'a> Cluster<'a> {
         });
 
         let tenures = checker::tenures(&run.history, &run.context);
-        let mut cluster =
-            Cluster { run, facts, end, partitions: registrations(facts, end), faults, stops: Vec::new(), tenures };
+        let mut timeouts = LeanMap::<_, Vec<_>>::new();
+        for seen in &facts.observed {
+            let partition = match &seen.fact {
+                Observation::Fencing(_) => None,
+                Observation::ReplicasLagging(lagging) => Some(lagging.partition),
+                _ => continue,
+            };
+            timeouts.entry(partition).or_default().push((seen.at, &seen.fact));
+        }
+        let partitions = registrations(facts, end);
+        let mut cluster = Cluster { run, facts, end, partitions, faults, stops: Vec::new(), timeouts, tenures };
         cluster.stops = cluster.find_stops();
         cluster
     }
@@ -96,9 +107,18 @@ impl<'a> Cluster<'a> {
     }
 
     /// The facts about brokers and partitions. Both ends are inclusive.
-    pub(super) fn seen_during(&self, (from, to): Span) -> impl Iterator<Item = (Duration, &'a Observation)> {
+    fn seen_during(&self, (from, to): Span) -> impl Iterator<Item = (Duration, &'a Observation)> {
         let later = &self.facts.observed[self.facts.observed.partition_point(|seen| seen.at < from)..];
         later.iter().take_while(move |seen| seen.at <= to).map(|seen| (seen.at, &seen.fact))
+    }
+
+    /// The expired timers of a partition's followers, or of the brokers' sessions. Both ends are inclusive.
+    pub(super) fn timeouts_during(
+        &self,
+        partition: Option<TopicIdPartition>,
+        (from, to): Span,
+    ) -> impl Iterator<Item = (Duration, &'a Observation)> {
+        self.timeouts.get(&partition).into_iter().flatten().copied().filter(move |(at, _)| (from..=to).contains(at))
     }
 
     pub(super) fn states_during(

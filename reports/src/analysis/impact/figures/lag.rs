@@ -46,7 +46,7 @@ impl Progress {
 /// For each consumer group, from when to when each of its records waited. The runner's records and those from before
 /// the group's start count too, because they can be the input of an application.
 pub(crate) fn backlogs(run: &RunRecord) -> LeanMap<&str, Vec<(u64, u64)>> {
-    let sends = super::sends::by_topic_without(run, &[]);
+    let sends = super::sends::by_topic_without(run, &Default::default());
     let offsets = OnceCell::new();
     let mut all: LeanMap<&str, Vec<_>> = LeanMap::new();
     for ((group, topic), progress) in consumer_groups(run) {

@@ -17,7 +17,10 @@ pub(super) fn by_topic(run: &RunRecord) -> Sends<'_> {
     by_topic_without(run, &run.runners_sessions())
 }
 
-pub(super) fn by_topic_without<'a>(run: &'a RunRecord, own: &[checker::SessionId]) -> Sends<'a> {
+pub(super) fn by_topic_without<'a>(
+    run: &'a RunRecord,
+    own: &broker_types::lean::LeanSet<checker::SessionId>,
+) -> Sends<'a> {
     let mut all = Sends::new();
     for op in &run.history.ops {
         if let OpKind::Send(send) = &op.kind

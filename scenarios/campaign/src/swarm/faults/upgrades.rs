@@ -22,7 +22,8 @@ pub(crate) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
     }
 
     let is_whole = nodes.len() == all;
-    let roll = RollingRestart { nodes: Targets(nodes), pause: SimDuration::from_millis(dice.spread(10, 2000)) };
+    let roll =
+        RollingRestart { nodes: Targets(nodes), pause: SimDuration::from_millis(dice.spread(10, 2000)), down: None };
     let last = match dice.percent(35) {
         true => Some(Action::RollingRollback(roll.clone())),
         false => is_whole.then_some(Action::UpgradeFeatures(NoArguments {})),

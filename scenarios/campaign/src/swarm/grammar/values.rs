@@ -50,6 +50,10 @@ impl<'a> Values<'a> {
 
     /// `None` leaves the field out.
     pub(crate) fn draw(&mut self, field: &Field) -> Option<Value> {
+        // Separate steps already keep nodes down, and stop clients.
+        if field.name == "runs-in" || (field.word, field.name) == ("rolling-restart", "down") {
+            return None;
+        }
         if let Some((_, value)) = self.fixed.iter().find(|(name, _)| *name == field.name) {
             return Some(value.clone());
         }

@@ -113,7 +113,7 @@ fn scenarios(args: &MutantsArgs, settings: &Settings, common: &Common) -> Result
 
     let mut all: Vec<Named> = Vec::new();
     for named in &args.scenarios {
-        let mut scenario = load_scenario(named, common.is_colored())?.scenario;
+        let mut scenario = load_scenario(named, None, common.is_colored())?.scenario;
         settings.apply(named, &mut scenario, None)?;
         if all.iter().all(|earlier| earlier.named != *named) {
             all.push(Named::for_broker(named, scenario));

@@ -89,7 +89,7 @@ pub(crate) fn load_or_draw(
         let kept = settings.kept_by_swarm()?.cloned().unwrap_or_default();
         return Ok(swarm::load(swarm::draw_for(&settings.software, &kept, seed.unwrap_or_else(random_seed))));
     }
-    load_scenario(named, colored)
+    load_scenario(named, settings.description().as_deref(), colored)
 }
 
 pub(crate) fn run(args: &RunArgs, common: &Common) -> Result<Requirements> {

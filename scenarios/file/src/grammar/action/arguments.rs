@@ -60,7 +60,7 @@ arguments!(DamageFile { node, how, file, lasts } on node lasts lasts);
 arguments!(Reconfigure { node, change, lasts } on node lasts lasts);
 arguments!(LimitFiles { node, limit } on node);
 arguments!(NodeOnly { node } on node);
-arguments!(RollingRestart { nodes, pause } on nodes);
+arguments!(RollingRestart { nodes, pause, down } on nodes);
 arguments!(SlowLink { between, latency, lasts } on between lasts lasts);
 arguments!(LossyLink { between, loss, lasts } on between lasts lasts);
 arguments!(FlakyLink { between, every, lasts } on between lasts lasts);
@@ -195,6 +195,9 @@ pub struct RollingRestart {
     pub nodes: Targets,
     /// The time between the return of one node and the shutdown of the next.
     pub pause: SimDuration,
+    /// How long each node of a `rolling-restart` stays down after its shutdown. By default, it starts at once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub down: Option<SimDuration>,
 }
 
 /// Which packets are lost. Clients reach both sides unless a group names `clients`.

@@ -339,7 +339,7 @@ drawn! {
         pause: SimDuration = pause()
     }
     lasts |_| None;
-    draw RollingRestart = |fault, node, _, _| RollingRestart { nodes: node.into(), pause: fault.pause };
+    draw RollingRestart = |fault, node, _, _| RollingRestart { nodes: node.into(), pause: fault.pause, down: None };
 }
 
 drawn! {

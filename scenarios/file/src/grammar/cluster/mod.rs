@@ -5,7 +5,7 @@ pub(crate) mod kafka_version;
 pub(crate) mod software;
 
 use super::values::config_value::ConfigValue;
-use super::values::target::FIRST_CONTROLLER_ID;
+use super::values::target::{FIRST_CONTROLLER_ID, broker_id, node_number};
 use broker_types::NodeId;
 use kafka_version::KafkaVersion;
 use schemars::JsonSchema;
@@ -21,8 +21,8 @@ pub type Config = BTreeMap<String, ConfigValue>;
 #[serde(rename_all = "kebab-case")]
 #[schemars(default, deny_unknown_fields)]
 pub struct Cluster {
-    /// The number of brokers, from 1 to 50. Their node ids start at 1.
-    #[schemars(range(min = 1, max = 50))]
+    /// The number of brokers. Their node ids start at 1, and skip 101 to 200.
+    #[schemars(range(min = 1, max = Cluster::MAX_BROKERS))]
     pub brokers: u32,
     /// The number of controllers. Their node ids start at 101. With 0, the brokers are the controllers (combined mode).
     #[schemars(range(max = 9))]
@@ -100,7 +100,7 @@ impl Cluster {
             .is_some_and(|value| value.to_string().trim().eq_ignore_ascii_case("true"))
     }
 
-    pub const MAX_BROKERS: u32 = 50;
+    pub const MAX_BROKERS: u32 = 200;
     pub const MAX_CONTROLLERS: u32 = 9;
     pub const MAX_LOG_DIRS: u32 = 8;
 
@@ -129,17 +129,16 @@ impl Cluster {
 
     /// In order.
     pub fn broker_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
-        (1..=i32::try_from(self.brokers).unwrap_or(i32::MAX)).map(NodeId)
+        (1..=self.brokers).map(broker_id)
     }
 
     /// In order. The ids of the brokers in combined mode.
     pub fn controller_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
-        let (first, count) =
-            if self.is_combined() { (1, self.brokers) } else { (FIRST_CONTROLLER_ID, self.controllers) };
-        (0..i32::try_from(count).unwrap_or(0)).map(move |index| NodeId(first + index))
+        let voting_brokers = if self.is_combined() { self.brokers } else { 0 };
+        (1..=voting_brokers).map(broker_id).chain((FIRST_CONTROLLER_ID..).map(NodeId).take(self.controllers as usize))
     }
 
-    /// In order, without duplicates.
+    /// The brokers, then the other controllers.
     pub fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         let controllers: Vec<NodeId> = if self.is_combined() { Vec::new() } else { self.controller_ids().collect() };
         self.broker_ids().chain(controllers)
@@ -148,9 +147,7 @@ impl Cluster {
     /// `None` if the scenario has no racks.
     #[must_use]
     pub fn rack_of(&self, node: NodeId) -> Option<&str> {
-        let index =
-            usize::try_from(if node.0 >= FIRST_CONTROLLER_ID { node.0 - FIRST_CONTROLLER_ID } else { node.0 - 1 });
-        let index = index.ok()?;
+        let index = node_number(node).checked_sub(1)? as usize;
         (!self.racks.is_empty()).then(|| self.racks[index % self.racks.len()].as_str())
     }
 
@@ -168,10 +165,10 @@ pub struct Topic {
     /// The name of the topic.
     pub name: String,
     /// The number of partitions. By default `num.partitions`, if that is set.
-    #[schemars(default = "one", range(min = 1, max = 1000))]
+    #[schemars(default = "one", range(min = 1, max = Topic::MAX_PARTITIONS))]
     pub partitions: u32,
     /// The number of replicas of each partition, at most the number of brokers. By default `default.replication.factor`, if that is set.
-    #[schemars(default = "three", range(min = 1, max = 50))]
+    #[schemars(default = "three", range(min = 1, max = Cluster::MAX_BROKERS))]
     pub replication_factor: u32,
     /// The ids of the brokers of each partition, its preferred leader first: `[[1, 2], [2, 3]]`. By default, the controller chooses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -210,6 +207,9 @@ fn three() -> u32 {
 }
 
 impl Topic {
+    /// A request may write 10,000 metadata records, and the topic's settings need some of them.
+    pub const MAX_PARTITIONS: u32 = 9_900;
+
     #[must_use]
     pub fn new(name: &str, partitions: u32, replication_factor: u32) -> Self {
         Topic {
@@ -226,7 +226,7 @@ impl Topic {
     pub(crate) fn take_defaults(&mut self, cluster: &Cluster) -> Vec<(&'static str, String)> {
         let mut lines = Vec::new();
         for (key, size, is_omitted, most) in [
-            ("num.partitions", &mut self.partitions, self.omitted.partitions, 1000),
+            ("num.partitions", &mut self.partitions, self.omitted.partitions, Topic::MAX_PARTITIONS),
             (
                 "default.replication.factor",
                 &mut self.replication_factor,

@@ -89,7 +89,7 @@ pub(crate) fn read_topic(fields: &mut Fields<'_>) -> Option<Topic> {
     let omitted =
         Omitted { partitions: is_omitted("partitions"), replication_factor: is_omitted("replication-factor") };
     let defaults = listed.unwrap_or((1, 3));
-    let partitions = fields.or("partitions", defaults.0, |value| value.integer(1..=1000));
+    let partitions = fields.or("partitions", defaults.0, |value| value.integer(1..=Topic::MAX_PARTITIONS.into()));
     let replication_factor =
         fields.or("replication-factor", defaults.1, |value| value.integer(1..=i128::from(Cluster::MAX_BROKERS)));
     let config = fields.or("config", Config::new(), |value| Some(read_config(value, ConfigScope::Topic)));
@@ -113,10 +113,10 @@ fn read_replicas(value: &Value<'_>) -> Option<Vec<Vec<u32>>> {
             && list.len() == all[0].len()
             && list.iter().enumerate().all(|(index, id)| !list[..index].contains(id))
     };
-    if !(1..=1000).contains(&all.len()) || !all.iter().all(is_valid) {
+    if !(1..=Topic::MAX_PARTITIONS as usize).contains(&all.len()) || !all.iter().all(is_valid) {
         value.wrong(
             "invalid `replicas`",
-            "expected 1 to 1000 lists of the same length, each with different brokers: `[[1, 2], [2, 3]]`",
+            "expected 1 to 9900 lists of the same length, each with different brokers: `[[1, 2], [2, 3]]`",
         );
         return None;
     }

@@ -19,7 +19,7 @@ pub(crate) struct Errors(RefCell<Vec<Diagnostic>>);
 pub(crate) const MAX_ERRORS: usize = 1000;
 
 /// The most topics, workloads, steps or nemeses.
-const MAX_TABLES: usize = 20_000;
+const MAX_TABLES: usize = 50_000;
 
 impl Errors {
     pub(crate) fn push(&self, error: Diagnostic) {
@@ -139,14 +139,7 @@ impl<'a> Fields<'a> {
             if self.errors.is_full() {
                 break;
             }
-            let name = suggestions::shortened(&entry.name);
-            let message = format!("unknown key `{name}` in {}", self.what);
-            let label = suggestions::closest(&entry.name, known.iter().copied())
-                .map_or_else(String::new, |near| format!("did you mean `{near}`?"));
-            let help =
-                if known.is_empty() { "this table has no keys".to_string() } else { suggestions::expected(known) };
-            self.errors
-                .push(Diagnostic::new(DiagnosticKind::Shape, Some(entry.key_span), message).label(label).help(help));
+            entry.report_unknown_key(&self.what, &entry.name, known);
         }
     }
 }
@@ -168,6 +161,17 @@ impl<'a> Value<'a> {
 
     pub(crate) fn raw(&self) -> &'a DeValue<'a> {
         self.value.get_ref()
+    }
+
+    /// Reports that `table` has no key `name`, which is this value's key or the beginning of that key.
+    pub(crate) fn report_unknown_key(&self, table: &str, name: &str, known: &[&'static str]) {
+        let message = format!("unknown key `{}` in {table}", suggestions::shortened(name));
+        let label = suggestions::closest(name, known.iter().copied())
+            .map_or_else(String::new, |near| format!("did you mean `{near}`?"));
+        let help = if known.is_empty() { "this table has no keys".to_string() } else { suggestions::expected(known) };
+        self.report(
+            Diagnostic::new(DiagnosticKind::Shape, Some(self.key_span.clone()), message).label(label).help(help),
+        );
     }
 
     pub(crate) fn report(&self, error: Diagnostic) {

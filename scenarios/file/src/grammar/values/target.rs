@@ -63,7 +63,7 @@ pub const TARGETS: &[(&str, &str)] = &[
     ("active-controller", "the leader of the metadata quorum"),
     ("coordinator(group G)", "the coordinator of consumer group G"),
     ("coordinator(transaction T)", "the coordinator of transactional id T"),
-    ("rack(R)", "every broker and controller of rack R"),
+    ("rack(R)", "every broker and controller of rack R, and the clients whose `runs-in` puts them there"),
     ("any broker", "one broker, chosen by the seed"),
     ("any controller", "one controller, chosen by the seed"),
     ("any node", "one broker or controller, chosen by the seed"),
@@ -112,10 +112,23 @@ impl Target {
     }
 }
 
-/// The node id of `broker-{number}`.
+/// The node id of `broker-{number}`. The ids of brokers skip the hundred that belong to controllers.
 #[must_use]
 pub fn broker_id(number: u32) -> NodeId {
-    NodeId(i32::try_from(number).unwrap_or(i32::MAX))
+    let number = i32::try_from(number).unwrap_or(i32::MAX);
+    NodeId(if number < FIRST_CONTROLLER_ID { number } else { number.saturating_add(100) })
+}
+
+/// Whether the node is a controller, and not also a broker.
+#[must_use]
+pub fn is_controller_id(node: NodeId) -> bool {
+    (FIRST_CONTROLLER_ID..FIRST_CONTROLLER_ID + 100).contains(&node.0)
+}
+
+/// The number in the name of a broker or a controller.
+#[must_use]
+pub fn node_number(node: NodeId) -> u32 {
+    u32::try_from(if node.0 < FIRST_CONTROLLER_ID { node.0 } else { node.0 - 100 }).unwrap_or(0)
 }
 
 /// Reads `name-12` as a topic and a partition: the last hyphen separates them, as in a log directory.

@@ -65,6 +65,15 @@ impl Workload {
         }
     }
 
+    /// The rack of the client with this index in the workload.
+    #[must_use]
+    pub fn rack_of(&self, client: usize) -> Option<&str> {
+        let (Workload::Produce(Produce { runs_in, .. }) | Workload::Consume(Consume { runs_in, .. })) = self else {
+            return None;
+        };
+        Some(&runs_in[client.checked_rem(runs_in.len())?])
+    }
+
     /// Whether the clients of the workload write to this topic.
     #[must_use]
     pub fn writes_to(&self, topic: &str) -> bool {
@@ -107,6 +116,10 @@ pub struct Produce {
     /// The number of producers. Each has its own connections and, if it is idempotent, its own producer id.
     #[schemars(default = "one", range(min = 1, max = 1000))]
     pub clients: u32,
+    /// The racks in which the clients run, assigned in turn. A crash, power loss, pause or network fault of
+    /// `rack(R)` then hits the clients in that rack too. By default, clients are outside all racks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub runs_in: Vec<String>,
     /// The rate of records of all producers together.
     #[schemars(default)]
     pub rate: Rate,
@@ -201,6 +214,7 @@ impl Produce {
     #[must_use]
     pub fn to(topic: &str) -> Self {
         Produce {
+            runs_in: Vec::new(),
             topic: topic.to_string(),
             clients: one(),
             rate: Rate::default(),
@@ -278,6 +292,10 @@ pub struct Consume {
     /// The members of a group share the partitions. Either this or `clients` is `Some`.
     #[serde(flatten)]
     pub group: Option<GroupMembership>,
+    /// The racks in which the clients run, assigned in turn. A crash, power loss, pause or network fault of
+    /// `rack(R)` then hits the clients in that rack too. By default, clients are outside all racks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub runs_in: Vec<String>,
     /// Which records the consumers see.
     #[schemars(default)]
     pub isolation: Isolation,
@@ -290,6 +308,7 @@ impl Consume {
     #[must_use]
     pub fn assigned(topic: &str, clients: u32) -> Self {
         Consume {
+            runs_in: Vec::new(),
             topic: topic.to_string(),
             clients: Some(clients),
             group: None,

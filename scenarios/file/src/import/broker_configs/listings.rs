@@ -1,7 +1,7 @@
 //! The settings as Kafka prints them: in the log of a node, and with `kafka-configs --describe`.
 
 use super::node::{DESCRIPTION, Gap};
-use super::{Found, Node, Properties, TOPICS_ARE_NOT_READ, versions};
+use super::{Found, Node, Properties, versions};
 use crate::import::key_effects::known;
 use std::collections::BTreeMap;
 
@@ -149,7 +149,9 @@ pub(super) fn described(text: &str) -> Result<Found, String> {
         return Err("this output of kafka-configs describes no broker; use --entity-type brokers, or --set for the keys of topics".to_owned());
     }
     if has_others {
-        return Err(format!("it also describes topics or clients, {TOPICS_ARE_NOT_READ}"));
+        return Err("it also describes topics or clients; keep only the brokers, and add the output of \
+            `kafka-topics --describe` for the topics"
+            .to_owned());
     }
     found.nodes = nodes.into_values().collect();
     Ok(found)

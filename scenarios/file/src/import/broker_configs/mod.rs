@@ -11,10 +11,12 @@ mod roles;
 mod strimzi;
 #[cfg(test)]
 mod tests;
+mod topics;
 mod versions;
 
 use super::compose::{Project, is_project};
 use super::key_effects::known;
+use super::layout::Layout;
 use super::properties::other_format;
 use crate::grammar::cluster::kafka_version::ELIGIBLE_LEADERS;
 use crate::{KafkaVersion, suggestions};
@@ -28,10 +30,6 @@ type Properties = BTreeMap<String, String>;
 /// The most nodes or clusters in one file.
 const MAX_NODES: usize = 1000;
 
-/// The end of the sentence that refuses the settings of topics or clients.
-const TOPICS_ARE_NOT_READ: &str = "which --config does not simulate; pass only the settings of the nodes, and give \
-    those of a topic with --set or in the scenario's `[[topic]]`";
-
 #[derive(Default)]
 pub(crate) struct Found {
     /// A resource of Strimzi counts as one node.
@@ -44,6 +42,7 @@ pub(crate) struct Found {
     has_defaults: bool,
     /// A Compose file or a resource describes a cluster even without any key.
     may_be_empty: bool,
+    pub(super) layout: Layout,
     pub(crate) notes: Vec<String>,
     pub(crate) assumptions: Vec<reports::Assumption>,
 }
@@ -69,6 +68,7 @@ pub(crate) fn read_all(files: &[(&str, &[u8])], check: fn(&Properties) -> Result
         }
         all.shows_cluster_wide |= found.shows_cluster_wide;
         all.nodes.extend(found.nodes);
+        all.layout.extend(found.layout).map_err(named)?;
         all.notes.extend(found.notes.into_iter().map(named));
         all.assumptions.extend(found.assumptions);
     }
@@ -111,6 +111,11 @@ impl Found {
             node.properties.retain(|key, _| !super::replication::is_key(key));
             node.properties.extend(stated.clone());
         }
+    }
+
+    /// False if the files describe only topics.
+    pub(crate) fn has_nodes(&self) -> bool {
+        !self.nodes.is_empty() || self.shows_cluster_wide
     }
 
     /// The version whose features the cluster has. A feature needs the support of all nodes.
@@ -159,6 +164,7 @@ fn read(bytes: &[u8]) -> Result<Found, String> {
     // Text that was copied from a web page can have spaces that do not break.
     let text = text.replace('\u{a0}', " ");
     let found = match other_format(&text) {
+        _ if topics::is_description(&text) => topics::described(&text)?,
         _ if listings::is_log(&text) => listings::logged(&text),
         _ if listings::is_description(&text) => listings::described(&text)?,
         Some("YAML" | "JSON") => read_yaml(&text)?,
@@ -188,17 +194,16 @@ fn read_yaml(text: &str) -> Result<Found, String> {
         .iter()
         .flat_map(|document| document["items"].as_array().map_or(std::slice::from_ref(document), Vec::as_slice))
         .collect();
-    if resources.iter().any(|resource| resource["kind"] == "KafkaTopic") {
-        return Err(format!("it has resources of kind KafkaTopic, {TOPICS_ARE_NOT_READ}"));
-    }
-
     let group_of = |resource: &Value| resource["apiVersion"].as_str()?.split('/').next().map(str::to_owned);
-    let clusters =
-        resources.iter().filter(|resource| resource["kind"] == "Kafka" || resource["kind"] == "KRaftController");
+    let kinds = ["Kafka", "KRaftController", "KafkaTopic", "KafkaNodePool"];
+    let clusters = resources.iter().filter(|resource| kinds.iter().any(|kind| resource["kind"] == *kind));
     let groups: BTreeSet<Option<String>> = clusters.map(|resource| group_of(resource)).collect();
     let of_operator = Vec::from_iter(resources.iter().copied().filter(|resource| groups.contains(&group_of(resource))));
     match Vec::from_iter(groups.iter().map(Option::as_deref))[..] {
         [Some(strimzi::API_GROUP)] => strimzi::read(&of_operator),
+        [Some(confluent::API_GROUP)] if of_operator.iter().any(|resource| resource["kind"] == "KafkaTopic") => {
+            Err("Confluent's KafkaTopic is not supported; use the output of `kafka-topics --describe`".to_owned())
+        }
         [Some(confluent::API_GROUP)] => confluent::read(&of_operator),
         _ => Err(format!(
             "this YAML or JSON is neither a Compose file nor a resource of kind Kafka whose apiVersion is Strimzi's or \

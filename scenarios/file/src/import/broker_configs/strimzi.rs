@@ -1,7 +1,7 @@
-//! Strimzi's resource `Kafka`, alone or among other resources.
+//! Strimzi's resources `Kafka` and `KafkaNodePool`, alone or among other resources.
 
 use super::{Found, Node, Properties, scalar, suggestions, versions};
-use reports::AssumptionKind::Ignored;
+use reports::AssumptionKind::{Ignored, Setting};
 use serde_json::Value;
 
 pub(super) const API_GROUP: &str = "kafka.strimzi.io";
@@ -69,6 +69,42 @@ pub(super) fn read(resources: &[&Value]) -> Result<Found, String> {
         found.nodes.push(Node { version: version(kafka), ..Node::new(name, config) });
     }
 
-    found.notes.push("read spec.kafka.config; the scenario decides the number of nodes".to_owned());
+    count_nodes(&mut found, resources)?;
+    for topic in resources.iter().filter(|resource| resource["kind"] == "KafkaTopic") {
+        super::topics::add_resource(&mut found, topic)?;
+    }
     Ok(found)
+}
+
+/// Takes the numbers of brokers and controllers from the node pools, or else from `spec.kafka.replicas`.
+fn count_nodes(found: &mut Found, resources: &[&Value]) -> Result<(), String> {
+    let of_kind = |kind: &'static str| resources.iter().filter(move |resource| resource["kind"] == kind);
+    let replicas = |spec: &Value| {
+        let invalid = |_| "`replicas` needs a whole number".to_owned();
+        scalar(&spec["replicas"]).map(|text| text.parse::<u16>().map(u32::from).map_err(invalid)).transpose()
+    };
+    if of_kind("Kafka").count() > 1 {
+        found.notes.push("the file has several clusters, so the scenario decides the number of nodes".to_owned());
+        return Ok(());
+    }
+
+    let [mut brokers, mut controllers, mut combined] = [0; 3];
+    for pool in of_kind("KafkaNodePool") {
+        let has =
+            |role: &str| pool["spec"]["roles"].as_array().is_some_and(|roles| roles.iter().any(|own| own == role));
+        let count = replicas(&pool["spec"])?.ok_or("a KafkaNodePool has no `replicas`")?;
+        brokers += if has("broker") { count } else { 0 };
+        controllers += if has("controller") { count } else { 0 };
+        combined += if has("broker") && has("controller") { count } else { 0 };
+    }
+    let is_combined = combined == brokers && combined == controllers;
+    if combined > 0 && !is_combined {
+        let text = "Only some of your nodes are both broker and controller. The run separates these roles.";
+        found.assumptions.push(Setting.decisive(text.to_owned()));
+    }
+
+    let of_cluster = of_kind("Kafka").next().map_or(Ok(None), |kafka| replicas(&kafka["spec"]["kafka"]))?;
+    found.layout.brokers = Some(brokers).filter(|count| *count > 0).or(of_cluster);
+    found.layout.controllers = (controllers > 0).then_some(if is_combined { 0 } else { controllers });
+    Ok(())
 }

@@ -4,11 +4,12 @@ mod fetching;
 mod transactional;
 
 use crate::diagnostics::{Diagnostic, DiagnosticKind};
-use crate::grammar::fields::references::{Reference, References};
+use crate::grammar::fields::references::{Place, Reference, References};
 use crate::grammar::fields::shared_values::{read_bytes, read_time};
 use crate::grammar::fields::table::{Fields, Value};
 use crate::grammar::preset::OmittedTimers;
 use crate::grammar::values::quantity::{ByteRange, SimDuration};
+use crate::grammar::values::target::Target;
 use crate::grammar::workload::*;
 use crate::suggestions;
 use toml::de::DeValue;
@@ -131,6 +132,15 @@ fn read_topic_name_at<'a>(field: &'static str, fields: &mut Fields<'a>, referenc
     Some(name)
 }
 
+fn read_racks<'a>(fields: &mut Fields<'a>, references: &References<'a>) -> Vec<String> {
+    let rack = |value: &Value<'a>| {
+        let rack = value.text()?.to_owned();
+        references.note(value, Reference::Target(Target::Rack(rack.clone()), Place::Side));
+        Some(rack)
+    };
+    fields.or("runs-in", Vec::new(), |value| value.list("names of racks")?.iter().map(rack).collect())
+}
+
 fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Produce> {
     let mut fields = value.table("`produce`".to_string())?;
     let topic = read_topic_name(&mut fields, references);
@@ -159,6 +169,7 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
     });
     let produce = Produce {
         topic: String::new(),
+        runs_in: read_racks(&mut fields, references),
         clients: fields.or("clients", defaults.clients, |value| value.integer(1..=1000)),
         rate: fields.or("rate", defaults.rate, Value::parse),
         acks,
@@ -330,8 +341,9 @@ fn read_consume<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Co
         other_topics.push(name);
     }
     let fetching = fetching::read_fetching(&mut fields, references);
+    let runs_in = read_racks(&mut fields, references);
     fields.finish();
-    Some(Consume { topic: topic?, other_topics, fetching, clients, group: membership, isolation })
+    Some(Consume { topic: topic?, other_topics, runs_in, fetching, clients, group: membership, isolation })
 }
 
 fn read_isolation(value: &Value<'_>) -> Option<Isolation> {

@@ -126,12 +126,7 @@ fn draw_one<T: Clone>(rng: &mut ChaCha8Rng, items: &[T]) -> Option<T> {
 }
 
 fn named(node: NodeId) -> Target {
-    let number = |id: i32| u32::try_from(id).unwrap_or(0);
-    if node.0 >= FIRST_CONTROLLER_ID {
-        Target::Controller(number(node.0 - FIRST_CONTROLLER_ID + 1))
-    } else {
-        Target::Broker(number(node.0))
-    }
+    if is_controller_id(node) { Target::Controller(node_number(node)) } else { Target::Broker(node_number(node)) }
 }
 
 /// The nodes of a target that does not depend on the state of the cluster; `None` for a role.
@@ -225,6 +220,7 @@ fn hold_of_step(action: &Action, at: u64, end: u64, cluster: &Cluster) -> Option
         }
         Action::RollingRestart(restart) | Action::RollingUpgrade(restart) | Action::RollingRollback(restart) => {
             let each = RESTART_NANOS.saturating_add(restart.pause.nanos());
+            let each = each.saturating_add(restart.down.unwrap_or_default().nanos());
             let count = u64::try_from(restart.nodes.0.len()).unwrap_or(u64::MAX);
             until = at.saturating_add(each.saturating_mul(count));
             restart.nodes.0.iter().take(1).collect()
@@ -282,7 +278,7 @@ impl Moment<'_> {
 
     /// Restarts all nodes of the pool. At any time, one of them may be away.
     fn roll(&self, pool: &[Target], pause: SimDuration, budget: &mut FaultBudget) -> Option<Action> {
-        let action = Action::RollingRestart(RollingRestart { nodes: Targets(pool.to_vec()), pause });
+        let action = Action::RollingRestart(RollingRestart { nodes: Targets(pool.to_vec()), pause, down: None });
         let is_controller = |node: &Target| matches!(node, Target::Controller(_) | Target::ActiveController);
         let away = Away {
             nodes: BTreeSet::new(),

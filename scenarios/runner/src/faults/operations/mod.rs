@@ -17,8 +17,8 @@ use broker_client::{Admin, Client, ClientConfig, ClientError, NewTopic};
 use broker_env::SharedEnv;
 use broker_types::{NodeId, Offset, TopicId, TopicIdPartition, TopicName, TopicPartition};
 use scenarios_file::{
-    Action, AddPartitions, AlterConfig, DeleteRecords, ElectLeader, FIRST_CONTROLLER_ID, MoveReplicas, NodeChange,
-    Target, Topic,
+    Action, AddPartitions, AlterConfig, DeleteRecords, ElectLeader, MoveReplicas, NodeChange, Target, Topic,
+    is_controller_id,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -99,7 +99,7 @@ impl Faults<'_> {
                 (Some(partition.0.topic.to_string()), format!("{} to {to}", partition.0))
             }
             Action::AlterConfig(AlterConfig { topic, node, config }) => {
-                brokers.extend(node.iter().flat_map(|node| self.resolve(node)).filter(|id| id.0 < FIRST_CONTROLLER_ID));
+                brokers.extend(node.iter().flat_map(|node| self.resolve(node)).filter(|id| !is_controller_id(*id)));
                 let owner = topic.clone().or_else(|| Some(describe(node.as_ref()?, &brokers)));
                 let values: Vec<String> = config.iter().map(|(key, value)| format!("{key}={value}")).collect();
                 (topic.clone(), format!("{} for {}", values.join(", "), owner.as_deref().unwrap_or("all brokers")))
@@ -262,7 +262,7 @@ pub(crate) fn new_topic(topic: &Topic) -> NewTopic {
         partitions: i32::try_from(topic.partitions).ok().filter(|_| topic.replicas.is_empty()),
         replication_factor: i16::try_from(topic.replication_factor).ok().filter(|_| topic.replicas.is_empty()),
         assignment: (0..)
-            .zip(topic.replicas.iter().map(|ids| ids.iter().map(|id| NodeId(id.cast_signed())).collect()))
+            .zip(topic.replicas.iter().map(|ids| ids.iter().map(|number| scenarios_file::broker_id(*number)).collect()))
             .collect(),
         config: topic.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect(),
     }

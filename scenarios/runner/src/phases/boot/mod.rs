@@ -19,9 +19,8 @@ use broker_client::{Client, ProducerConfig, TransactionalConfig, TransactionalPr
 use broker_env::watch;
 use broker_types::observation::{CoordinatorKind, FeatureChanged};
 use broker_types::{ErrorCode, GroupId, TopicId, TopicIdPartition};
-use checker::{PartitionRules, SessionId, TopicAsk};
+use checker::{PartitionRules, TopicAsk};
 use failure::NotReady;
-use futures_util::future::join_all;
 use scenarios_file::{Scenario, Topic, Workload};
 use sim::{HostId, World};
 use std::path::Path;
@@ -263,37 +262,46 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
     Ok(())
 }
 
-/// Creates the scenario's topics. A broker handles the requests of a connection in turn, so each topic of a round has
-/// a client of its own.
+/// Creates the scenario's topics, in few requests if there are many.
 #[expect(clippy::result_large_err, reason = "a run calls it once")]
-async fn create_all(setup: &Setup, first: &Client) -> Result<(), NotReady> {
+async fn create_all(setup: &Setup, client: &Client) -> Result<(), NotReady> {
     let Setup { scenario, cluster: Cluster { world, shared, .. }, scene, .. } = setup;
-    let mut lanes = vec![(first.clone(), scene.recorder.session())];
-    let another = || (scene.client(setup.admin.clone(), "admin"), scene.recorder.session());
-    lanes.resize_with(round_size(scenario.topics.len()), another);
+    let session = scene.recorder.session();
+    let mut left = &scenario.topics[..];
+    while !left.is_empty() {
+        let mut records = 0;
+        let fitting = left.iter().take(round_size(scenario.topics.len())).take_while(|topic| {
+            records += 1 + topic.partitions as usize + topic.config.len();
+            records <= Topic::MAX_PARTITIONS as usize
+        });
+        let topics;
+        (topics, left) = left.split_at(fitting.count().max(1));
 
-    let create = async |(topic, (client, session)): &(&Topic, &(Client, SessionId))| {
-        let ask = TopicAsk::Create(i32::try_from(topic.partitions).unwrap_or(i32::MAX));
-        let op = scene.recorder.topic(*session, moment(world.now()), &topic.name, ask);
-        let answer = client.admin().create_topic(&new_topic(topic)).await;
-        scene.recorder.topic_answered(op, moment(world.now()), answer.as_ref().map(drop));
-        let id = match answer {
-            Ok(created) => created.id,
-            // The first request created it, but the response was lost or late. Nobody else creates topics yet.
-            Err(error) if error.code == ErrorCode::TopicAlreadyExists => shared.view(|view| view.topic_id(&topic.name)),
-            Err(error) => {
-                return Some(NotReady::refused(&format!("topic {} could not be created", topic.name), &error));
+        let ask = |topic: &Topic| TopicAsk::Create(i32::try_from(topic.partitions).unwrap_or(i32::MAX));
+        let ops =
+            topics.iter().map(|topic| scene.recorder.topic(session, moment(world.now()), &topic.name, ask(topic)));
+        let ops = Vec::from_iter(ops);
+        let answer = client.admin().create_topics(&Vec::from_iter(topics.iter().map(new_topic))).await;
+        ops.into_iter()
+            .for_each(|op| scene.recorder.topic_answered(op, moment(world.now()), answer.as_ref().map(drop)));
+        for (index, topic) in topics.iter().enumerate() {
+            let id = match &answer {
+                Ok(created) => created[index].id,
+                // The first request created it, but the response was lost or late. Nobody else creates topics yet.
+                Err(error) if error.code == ErrorCode::TopicAlreadyExists => {
+                    shared.view(|view| view.topic_id(&topic.name))
+                }
+                Err(error) => {
+                    let others = if topics.len() > 1 { " or one of the next" } else { "" };
+                    return Err(NotReady::refused(
+                        &format!("topic {}{others} could not be created", topic.name),
+                        error,
+                    ));
+                }
+            };
+            if let Some(id) = id {
+                set_rules(setup, id, topic.partitions, checker_context::partition(scenario, Some(topic)));
             }
-        };
-        if let Some(id) = id {
-            set_rules(setup, id, topic.partitions, checker_context::partition(scenario, Some(topic)));
-        }
-        None
-    };
-    let topics = Vec::from_iter(scenario.topics.iter().zip(lanes.iter().cycle()));
-    for round in topics.chunks(lanes.len()) {
-        if let Some(refusal) = join_all(round.iter().map(&create)).await.into_iter().flatten().next() {
-            return Err(refusal);
         }
     }
     Ok(())

@@ -183,8 +183,9 @@ fn groups(setup: &Setup) -> Vec<Group<'_>> {
 pub(crate) fn partitions(setup: &Setup, topic: &str) -> Vec<(TopicPartition, TopicIdPartition)> {
     setup.scene.shared.view(|view| {
         let Some(id) = view.topic_id(topic) else { return Vec::new() };
-        let all = view.partitions.keys().filter(|partition| partition.topic == id).take(view.partition_count(topic));
-        all.map(|partition| (TopicPartition::new(topic, partition.partition), *partition)).collect()
+        let all =
+            view.partitions.range(TopicIdPartition { topic: id, partition: 0 }..).take(view.partition_count(topic));
+        all.map(|(partition, _)| (TopicPartition::new(topic, partition.partition), *partition)).collect()
     })
 }
 

@@ -96,6 +96,9 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
             .timed("the work on the object store", cluster.settle_tiers(scenario, |limit| setup.extended(limit)))
             .await;
     }
+    // A broker writes the checkpoints of a few logs at a time, so thousands of new epochs reach the disk after a while.
+    let are_saved = || !cluster.hosts.values().any(|host| world.is_disk_busy(*host));
+    let _ = world.wait_for(world.now() + Duration::from_secs(60), Duration::from_millis(5), are_saved).await;
     // If packets are lost all the time, a broker can lose its session while everything is read.
     setup.timed("the last replication", recovery.catch_up(cluster)).await;
     let metadata_end = metadata_ends(cluster).max();

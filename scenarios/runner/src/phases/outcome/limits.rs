@@ -1,35 +1,41 @@
 //! The check of `[expect] at-most`.
 
+use broker_types::TopicIdPartition;
 use checker::cite;
-use checker::{CheckResult, NO_EVIDENCE, RequirementKind};
+use checker::{CheckResult, NO_EVIDENCE, OpKind, RequirementKind};
 use reports::impact::{Entry, Impact, Kind};
 use reports::text::{moment, number};
-use reports::{AT_MOST, RunReport};
-use scenarios_file::{Limit, SimDuration};
-use std::collections::BTreeMap;
+use reports::{AT_MOST, RunRecord, RunReport};
+use scenarios_file::{Limit, Scenario, SimDuration, limited_topic};
 use std::time::Duration;
 
 const GUARANTEE: &str = "The client impact stays within the limits in `[expect] at-most`.";
 
 /// Adds the check, and a requirement for each limit, to a report that has its account.
-pub(crate) fn judge(report: &mut RunReport, limits: &BTreeMap<String, Limit>) {
+pub(crate) fn judge(report: &mut RunReport, scenario: &Scenario) {
+    let limits = &scenario.expect.at_most;
+    let shared_topics = Vec::from_iter(scenario.share_groups().map(|group| group.topic.as_str()));
     let Some(account) = report.impact.as_ref().filter(|_| !limits.is_empty()) else { return };
     let has_copies = report.checks.iter().any(|check| check.id == "copies-complete");
     let mut check = CheckResult::new(AT_MOST);
     let requirements = &mut report.notes.requirements;
 
     for (key, limit) in limits {
-        let Some(kind) = Kind::ALL.iter().copied().find(|kind| kind.key() == *key) else {
+        let (measure, topic) = limited_topic(key);
+        let of_topic = topic.map(|topic| account.of_topic(topic));
+        let account = of_topic.as_ref().unwrap_or(account);
+        let Some(kind) = Kind::ALL.iter().copied().find(|kind| kind.key() == measure) else {
             requirements
                 .set(RequirementKind::Limit.missing(key, &format!("`{key}` is not a measure of client impact")));
             continue;
         };
 
         // An application gets an error for these sends, too.
-        let is_implied =
-            |other: &Kind| (kind, *limit) == (Kind::FailedSends, Limit::Count(0)) && !limits.contains_key(&other.key());
+        let has_own_limit = |other: &Kind| limits.contains_key(&key.replacen(measure, &other.key(), 1));
+        let is_implied = |other: &Kind| (kind, *limit) == (Kind::FailedSends, Limit::Count(0)) && !has_own_limit(other);
         let mut kinds = [kind].into_iter().chain([Kind::UnknownSends, Kind::NeverSent].into_iter().filter(is_implied));
         let doubt = account.doubt(kind).or((kind == Kind::OutOfOrder && !has_copies).then_some("it needs --copies"));
+        let doubt = doubt.or_else(|| lacks_clients(&report.run, &shared_topics, kind, topic?));
 
         if let Some(evidence) = kinds.find_map(|kind| excess(account, kind, key, *limit)) {
             requirements.set(RequirementKind::Limit.violated(key, &format!("{AT_MOST}: {}", evidence[0])));
@@ -51,6 +57,33 @@ pub(crate) fn judge(report: &mut RunReport, limits: &BTreeMap<String, Limit>) {
     report.conclude();
 }
 
+/// Why a topic cannot have suffered this kind of harm, whatever the cluster did.
+fn lacks_clients(run: &RunRecord, shared_topics: &[&str], kind: Kind, topic: &str) -> Option<&'static str> {
+    use Kind::*;
+    let is_in_topic = |partition: TopicIdPartition| run.topics.get(&partition.topic).is_some_and(|name| name == topic);
+    let mut ops = run.history.ops.iter().filter(|op| !run.context.is_probe(op.session));
+    let is_written = ops.clone().any(|op| matches!(&op.kind, OpKind::Send(send) if is_in_topic(send.partition)));
+    match kind {
+        _ if !run.topics.values().any(|name| name == topic) => Some("the topic never existed"),
+        WithoutLeader | BelowMinIsr => None,
+        _ if !is_written => Some("no client wrote to the topic"),
+        NeverDelivered | MissedDeletions | DeliveredAgain | WithoutConsumer | Lag | GivenUp => {
+            let is_assigned = ops.any(|op| match &op.kind {
+                OpKind::Assign(assign) => assign.partitions.iter().any(|partition| is_in_topic(*partition)),
+                OpKind::CommitOffsets(commit) => commit.offsets.iter().any(|(partition, _)| is_in_topic(*partition)),
+                _ => false,
+            });
+            let has_group = is_assigned || shared_topics.contains(&topic);
+            (!has_group).then_some("no group read the topic")
+        }
+        BlockedReaders | WithoutReads => {
+            let is_read = ops.any(|op| matches!(&op.kind, OpKind::Poll(poll) if is_in_topic(poll.partition)));
+            (!is_read).then_some("no client read the topic")
+        }
+        _ => None,
+    }
+}
+
 /// The evidence, if the run has exceeded a limit. Times are compared before they are rounded.
 fn excess(account: &Impact, kind: Kind, key: &str, limit: Limit) -> Option<Vec<String>> {
     let mut entries = account.entries.iter().chain(&account.ordinary).filter(|entry| entry.kind == kind);
@@ -69,7 +102,7 @@ fn excess(account: &Impact, kind: Kind, key: &str, limit: Limit) -> Option<Vec<S
         }
         _ => return None,
     };
-    let unit = if kind.key() == key { String::new() } else { format!(" {}", kind.key()) };
+    let unit = if kind.key() == limited_topic(key).0 { String::new() } else { format!(" {}", kind.key()) };
     Some(vec![format!("the scenario limits {key} to {allowed}, but the run had {found}{unit}"), worst.sentence.clone()])
 }
 

@@ -76,7 +76,7 @@ pub(super) fn report(
     let checked = checks::check_run(scenario, options, clients, &mut evidence, recorded, &run.panics);
     report::assemble(&mut report, scenario, options, evidence, checked);
     // The limits apply to the client impact, which only the assembled report contains.
-    limits::judge(&mut report, &scenario.expect.at_most);
+    limits::judge(&mut report, scenario);
     report.notes.last_waits.clone_from(&notes.waits);
     report
 }

@@ -15,6 +15,13 @@ const PER_REPLICA: u128 = 32 << 10;
 const PER_RECORD: u128 = 2 << 10;
 const PER_READ: u128 = 1 << 10;
 const PER_OPERATION: u128 = 12 << 10;
+const PER_CLIENT: u128 = 96 << 10;
+/// A client keeps the metadata of each partition of its topics.
+const PER_KNOWN_PARTITION: u128 = 1 << 10;
+/// The history has two empty polls per second for each reader of an idle partition.
+const PER_POLLED_SECOND: u128 = 512;
+/// The connection over which one broker replicates from another.
+const PER_FETCHER: u128 = 24 << 10;
 
 /// The size that is assumed for records of transactions.
 const SMALL_RECORD: u128 = 16;
@@ -26,6 +33,7 @@ struct Load {
     bytes: u128,
     /// Clients and groups that each read every record.
     readers: u128,
+    clients: u128,
 }
 
 #[derive(Default)]
@@ -78,6 +86,16 @@ impl<'a> Traffic<'a> {
             }
         }
         for workload in &scenario.workloads {
+            match workload {
+                Workload::Produce(producers) => traffic.load(&producers.topic).clients += u128::from(producers.clients),
+                Workload::Consume(consumers) => {
+                    traffic.load(&consumers.topic).clients += u128::from(consumers.clients.unwrap_or(0))
+                }
+                _ => {}
+            }
+            if let Some((topic, group)) = workload.membership() {
+                traffic.load(topic).clients += u128::from(group.members);
+            }
             if let Workload::Transform(one) = workload {
                 // A chain of these can double the number with each link.
                 let records = traffic.load(&one.from).records.min(u64::MAX.into());
@@ -118,11 +136,14 @@ pub fn unmet_needs(scenario: &Scenario, max_memory: Bytes) -> Vec<String> {
     let (mut memory, mut records, mut bytes, mut replicas) = (PER_RUN + traffic.operations * PER_OPERATION, 0, 0, 0);
     for topic in scenario.all_topics() {
         let (load, copies) = (*traffic.load(&topic.name), u128::from(topic.replication_factor));
-        // Each replica's disk with its page cache, and the final read.
-        memory += load.bytes * (4 * copies + 3) / 3 + load.records * (PER_RECORD + load.readers * PER_READ);
+        let (partitions, seconds) = (u128::from(topic.partitions), u128::from(scenario.run.duration.0.as_secs()));
+        // The replicas share their bytes, apart from those that one of them copies after an outage.
+        memory += load.bytes * 3 / 2 + load.records * (PER_RECORD + load.readers * PER_READ);
+        memory += load.clients * (PER_CLIENT + partitions * PER_KNOWN_PARTITION);
+        memory += load.readers * partitions * seconds * PER_POLLED_SECOND;
         records += load.records;
         bytes += load.bytes;
-        replicas += u128::from(topic.partitions) * copies;
+        replicas += partitions * copies;
     }
     for kind in checker_context::coordinators(scenario) {
         let key = match kind {
@@ -133,7 +154,7 @@ pub fn unmet_needs(scenario: &Scenario, max_memory: Bytes) -> Vec<String> {
         let copies = checker_context::coordinators_topic(scenario, kind).replication_factor;
         replicas += u128::from(millis(scenario, key, 3)) * u128::from(copies);
     }
-    memory += replicas * PER_REPLICA;
+    memory += replicas * PER_REPLICA + replicas.min(u128::from(scenario.cluster.brokers).pow(2)) * PER_FETCHER;
     if memory > max_memory.0.into() {
         let (memory, bytes) = (rounded_up(memory), rounded_up(bytes));
         unmet.push(format!(
@@ -161,8 +182,8 @@ mod tests {
     #[test]
     fn the_suggested_limit_is_enough() {
         let large = "rate = '1000/s', value-bytes = '900KB'";
-        assert!(unmet("", large, MAX_MEMORY).ends_with("--max-memory 252GiB"));
-        assert_eq!(unmet("", large, Bytes(252 << 30)), "");
+        assert!(unmet("", large, MAX_MEMORY).ends_with("--max-memory 76GiB"));
+        assert_eq!(unmet("", large, Bytes(76 << 30)), "");
         assert!(unmet("", "rate = '1000000/s', value-bytes = 16", MAX_MEMORY).contains("60000000 records"));
     }
 

@@ -94,7 +94,7 @@ fn missing_node(cluster: &Cluster, core: &BTreeSet<NodeId>) -> Option<Unrecovere
         let state = match cluster.shared.view(|view| view.unfenced.get(node).copied()) {
             _ if !cluster.world.is_up(cluster.hosts[node]) => "down",
             Some(false) => "fenced",
-            None if node.0 <= 100 => "not registered",
+            None if !scenarios_file::is_controller_id(*node) => "not registered",
             _ => return None,
         };
         Some(Unrecovered { partition: None, what: format!("{} was {state}", node_name(*node)), nodes: vec![*node] })

@@ -229,7 +229,10 @@ pub(crate) struct Reading {
     pub(crate) is_final: bool,
 }
 
-/// The same with this client. Gives each record to `take`.
+/// A consumer visits all its partitions after each response, so a large topic is read in parts.
+const PARTITIONS_PER_READER: usize = 100;
+
+/// Like [`read_to_end`], with this client. Gives each record to `take`.
 pub(crate) async fn read_all(
     env: &SharedEnv,
     scene: &Scene,
@@ -237,8 +240,8 @@ pub(crate) async fn read_all(
     reading: &Reading,
     mut take: impl FnMut(&ConsumedRecord),
 ) -> Vec<TopicIdPartition> {
-    let Reading { topic, isolation, fetching, deadline, is_final } = reading;
-    let (mut deadline, patience) = (*deadline, deadline.since(env.mono()));
+    let (topic, deadline) = (&reading.topic, reading.deadline);
+    let patience = deadline.since(env.mono());
     let Some(Ok(described)) = env.until(deadline, client.topic(topic)).await else { return Vec::new() };
     let Some(topic_id) = described.id else { return Vec::new() };
     let admin = client.admin();
@@ -259,14 +262,33 @@ pub(crate) async fn read_all(
         scene.recorder.tail(session, invoked, scene.now(), tail);
         Some((partition, found.offset?))
     });
-    let ends: LeanMap<TopicPartition, Offset> = ends.await.into_iter().flatten().collect();
+    let ends = Vec::from_iter(ends.await.into_iter().flatten());
+
+    let mut complete = Vec::new();
+    for ends in ends.chunks(PARTITIONS_PER_READER) {
+        let read = read_up_to(env, scene, client, reading, patience, ends, &mut take).await;
+        complete.extend(read.into_iter().map(|partition| TopicIdPartition { topic: topic_id, partition }));
+    }
+    complete
+}
+
+/// Reads each partition up to an offset, until no record has come for `patience`. Returns those that got there.
+async fn read_up_to(
+    env: &SharedEnv,
+    scene: &Scene,
+    client: &Client,
+    Reading { isolation, fetching, is_final, .. }: &Reading,
+    patience: Duration,
+    ends: &[(TopicPartition, Offset)],
+    mut take: impl FnMut(&ConsumedRecord),
+) -> Vec<i32> {
+    let mut deadline = env.mono() + patience;
     let mut config = config_with(fetching, *isolation);
     if fetching.max_partition_fetch_bytes.is_none() {
         config.max_partition_fetch_bytes = PORTION;
     }
     let mut consumer = Consumer::new(client, config);
-    let partitions: Vec<TopicPartition> = ends.keys().cloned().collect();
-    consumer.assign(&partitions);
+    consumer.assign(&Vec::from_iter(ends.iter().map(|(partition, _)| partition.clone())));
     let session = scene.recorder.session();
     let at_end = |consumer: &Consumer, partition: &TopicPartition, end: Offset| {
         end == Offset::ZERO || consumer.position(partition).is_some_and(|position| position >= end)
@@ -294,8 +316,6 @@ pub(crate) async fn read_all(
             (furthest, deadline) = (read, env.mono() + patience);
         }
     }
-    ends.iter()
-        .filter(|(partition, end)| at_end(&consumer, partition, **end))
-        .map(|(partition, _)| TopicIdPartition { topic: topic_id, partition: partition.partition })
-        .collect()
+    let complete = ends.iter().filter(|(partition, end)| at_end(&consumer, partition, *end));
+    complete.map(|(partition, _)| partition.partition).collect()
 }

@@ -17,9 +17,8 @@ const MAX_BATCH_BYTES: usize = 1 << 30;
 pub(crate) fn listener(scene: Scene) -> impl Fn(&Request) + Send + Sync {
     // The first value of each batch so far.
     let sent = Mutex::new(LeanSet::new());
-    let deletes_topics = scene
-        .shared
-        .settings(|settings| settings.scenario.all_topics().any(|topic| settings.scenario.deletes(&topic.name)));
+    let is_deletion = |step: &scenarios_file::Step| matches!(step.action, scenarios_file::Action::DeleteTopic(_));
+    let deletes_topics = scene.shared.settings(|settings| settings.scenario.steps.iter().any(is_deletion));
     move |request| match request {
         Request::EndTxn(end) => {
             scene.recorder.count_end_request();

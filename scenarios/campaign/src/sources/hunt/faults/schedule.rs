@@ -91,6 +91,7 @@ pub(crate) fn upgrade(seed: u64, subject: &Subject) -> Vec<Step> {
     let all = RollingRestart {
         nodes: Targets(vec![Target::AnyBroker, Target::AnyController]),
         pause: SimDuration::default(),
+        down: None,
     };
     let first = NodeOnly { node: Target::EventNode };
     let actions = match draw.dice.between(1, 3) {

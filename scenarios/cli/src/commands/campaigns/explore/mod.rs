@@ -161,10 +161,10 @@ mod tests {
 
     #[test]
     fn scenarios_that_should_fail_run_only_if_they_are_named() {
-        let all = select(&[], false).unwrap();
+        let all = select(&[], None, false).unwrap();
         let has = |name: &str| all.iter().any(|named| named.named == name);
         assert!(has("idle") && !has("acks-1-power-loss"));
-        assert_eq!(select(&["acks-1-power-loss".to_owned()], false).unwrap().len(), 1);
-        assert!(matches!(select(&["no-such-one".to_owned()], false), Err(Error::NothingSelected(_))));
+        assert_eq!(select(&["acks-1-power-loss".to_owned()], None, false).unwrap().len(), 1);
+        assert!(matches!(select(&["no-such-one".to_owned()], None, false), Err(Error::NothingSelected(_))));
     }
 }

@@ -32,7 +32,7 @@ fn left_out(names: &[String], why: &str) -> Option<Requirement> {
 }
 
 /// Loads the named scenarios, or all scenarios of the catalog that should pass and are not slow.
-pub(crate) fn select(names: &[String], colored: bool) -> Result<Vec<Named>> {
+pub(crate) fn select(names: &[String], described: Option<&str>, colored: bool) -> Result<Vec<Named>> {
     let catalog: Vec<String>;
     let names = if names.is_empty() {
         let entries = scenarios_file::list_catalog().into_iter();
@@ -46,7 +46,7 @@ pub(crate) fn select(names: &[String], colored: bool) -> Result<Vec<Named>> {
         if name == swarm::NAME {
             return Ok(Named::swarm());
         }
-        let loaded = load_scenario(name, colored)?;
+        let loaded = load_scenario(name, described, colored)?;
         Ok(Named { scenario: loaded.scenario, named: name.clone(), flags: Vec::new() })
     };
     names.iter().map(named).collect()
@@ -88,7 +88,7 @@ fn is_scenario(path: &Path) -> bool {
         let text = user_text::read(path, scenarios_file::MAX_FILE_BYTES as u64).ok();
         let table = text.and_then(|text| text.parse::<toml::Table>().ok());
         table.is_some_and(|table| {
-            !["name", "topic", "workload", "step", "nemesis"].iter().any(|key| table.contains_key(*key))
+            !["name", "extends", "topic", "workload", "step", "nemesis"].iter().any(|key| table.contains_key(*key))
         })
     };
     path.extension().is_some_and(|extension| extension == "toml") && !is_foreign()
@@ -173,7 +173,7 @@ fn select_with_tags(args: &ExploreArgs, application: Option<&Application>, commo
     let mut scenarios = match application {
         Some(application) => names.iter().map(|name| load_for(application, name, common)).collect::<Result<_, _>>()?,
         None if names.is_empty() => Vec::new(),
-        None => select(&names, common.is_colored())?,
+        None => select(&names, Settings::description_of(&args.settings)?.as_deref(), common.is_colored())?,
     };
     keep_tagged(&mut scenarios, args)?;
     if let Some(application) = application {

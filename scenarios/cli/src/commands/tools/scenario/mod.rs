@@ -77,7 +77,8 @@ fn check(files: &[PathBuf], settings: &Settings, common: &Common) -> Result<()> 
     let mut valid = Vec::new();
     let mut errors = Vec::new();
     for path in files {
-        let loaded = selection::load_file(ClientKind::Own, path, common.is_colored());
+        let loaded =
+            selection::load_file(ClientKind::Own, path, settings.description().as_deref(), common.is_colored());
         let applied = loaded.and_then(|mut loaded| {
             settings.apply(&loaded.file, &mut loaded.scenario, None).map(|()| loaded.scenario.name)
         });

@@ -68,7 +68,7 @@ fn a_default_hunt_draws_each_fault_of_the_cluster_and_restarts_all_brokers_early
 
 #[test]
 fn no_fatal_error_of_a_commit_is_repeated_before_each_has_been_drawn() {
-    let subject = subject(&[OffsetCommit], REPLICATED);
+    let subject = subject(&[OffsetCommit, EndTxn], REPLICATED);
     let steps = (0..1000).flat_map(|turn| steps(turn, turn, &subject)).filter(is_fatal);
     let errors = steps.filter_map(|step| match step.action {
         Action::RefuseRequests(fault) if fault.error.name() != "UNKNOWN_SERVER_ERROR" => Some(fault.error),
