@@ -1,6 +1,7 @@
 //! `cargo xtask bench`: compares the working tree with a commit. The builds take turns, so that other load affects all alike.
 
 mod builds;
+mod scale;
 mod table;
 
 use crate::run::stage;
@@ -55,6 +56,8 @@ enum Part {
     Instructions,
     /// The rate of acks=all beside idle partitions
     Idle,
+    /// A table of its own for each build but the commit's: the cost of each command at sizes in steps of ten
+    Scale,
 }
 
 /// Fields of `trial bench --format json`, and their rows. Older commits lack some.
@@ -95,6 +98,10 @@ pub(crate) fn bench(root: &Path, args: &BenchArgs) -> Result<()> {
             Part::Draws => own_draws(&builds, &mut table),
             Part::Instructions => instructions(&baseline, &builds, &mut table),
             Part::Idle => idle(args.idle_partitions, &builds, &mut table),
+            Part::Scale => builds[1..].iter().try_for_each(|build| {
+                println!("{}\n\n{}", build.name, scale::table(&baseline, build)?);
+                Ok(())
+            }),
         });
         errors.extend(result.err().map(|error| format!("{error:#}")));
     }

@@ -14,6 +14,7 @@ mod files;
 mod page_cache;
 mod points;
 mod rope;
+mod shared_chunks;
 #[cfg(test)]
 mod tests;
 mod tree;
@@ -93,6 +94,8 @@ pub(crate) struct State {
     generation: u64,
     /// When the last operation ends that a fault has slowed down.
     slow_until: SimTime,
+    /// When the last operation ends that has begun, unless a fault stalls it.
+    busy_until: SimTime,
     has_filled_up: bool,
     /// When a fault or the capacity last failed an operation, by the directory below the root.
     last_errors: LeanMap<std::path::PathBuf, SimTime>,
@@ -143,6 +146,7 @@ impl HostDisk {
             faults: DiskFaults::default(),
             generation: 0,
             slow_until: SimTime(0),
+            busy_until: SimTime(0),
             has_filled_up: false,
             last_errors: LeanMap::new(),
             open_files: 0,
@@ -222,6 +226,10 @@ impl HostDisk {
         lock(&self.state).slow_until
     }
 
+    pub(crate) fn is_busy(&self) -> bool {
+        lock(&self.state).busy_until >= self.alarm.now()
+    }
+
     /// Returns a result immediately, unless a fault delays it.
     pub(crate) fn answer<T: Send + 'static>(
         self: &Arc<Self>,
@@ -267,6 +275,7 @@ impl HostDisk {
         }
         let disk = Arc::clone(self);
         let at = self.alarm.now() + delay;
+        state.busy_until = state.busy_until.max(at);
         // A stall that begins during the delay also delays the operation.
         let act = move || {
             let mut state = lock(&disk.state);

@@ -1,11 +1,9 @@
 //! The content of a file as a list of shared buffers.
 
+use super::shared_chunks;
 use bytes::{Bytes, BytesMut};
 
-/// Buffers of at least this size are kept without copying. Smaller ones are copied together, because a small slice
-/// could keep a large buffer in memory.
-const KEEP_FROM: usize = 4096;
-/// The largest chunk of copied bytes.
+/// Appended bytes are cut into chunks at the multiples of this size, so that equal files have equal chunks.
 const CHUNK: usize = 16 * 1024;
 /// All files share these, so that a large empty file takes no memory.
 static ZEROS: [u8; 16 * CHUNK] = [0; 16 * CHUNK];
@@ -15,7 +13,7 @@ static ZEROS: [u8; 16 * CHUNK] = [0; 16 * CHUNK];
 pub(crate) struct Rope {
     /// Chunks with the position of their first byte, in order, without gaps. None of them is empty.
     chunks: Vec<(u64, Bytes)>,
-    /// Small buffers that were appended since the last chunk.
+    /// The bytes that were appended since the last chunk.
     tail: Vec<u8>,
     /// The position of the tail, which is the end of the last chunk.
     tail_at: u64,
@@ -35,26 +33,29 @@ impl Rope {
 
     pub(crate) fn append(&mut self, bytes: Bytes) {
         self.digest = None;
-        if bytes.len() >= KEEP_FROM {
-            self.seal();
-            self.tail_at += bytes.len() as u64;
-            self.chunks.push((self.tail_at - bytes.len() as u64, bytes));
-        } else {
-            if self.tail.len() + bytes.len() > CHUNK {
+        let mut rest = &bytes[..];
+        while !rest.is_empty() {
+            let room = CHUNK - (self.len() % CHUNK as u64) as usize;
+            let taken;
+            (taken, rest) = rest.split_at(room.min(rest.len()));
+            self.tail.extend_from_slice(taken);
+            if taken.len() == room {
                 self.seal();
-                self.tail.reserve_exact(CHUNK);
             }
-            self.tail.extend_from_slice(&bytes);
         }
     }
 
     fn seal(&mut self) {
         if !self.tail.is_empty() {
-            let bytes = Bytes::from(std::mem::take(&mut self.tail));
-            let at = self.tail_at;
-            self.tail_at += bytes.len() as u64;
-            self.chunks.push((at, bytes));
+            self.push(shared_chunks::share(&self.tail));
+            self.tail.clear();
         }
+    }
+
+    fn push(&mut self, chunk: Bytes) {
+        let at = self.tail_at;
+        self.tail_at += chunk.len() as u64;
+        self.chunks.push((at, chunk));
     }
 
     /// The index of the chunk that contains `position`, which must be before the tail.
@@ -109,7 +110,8 @@ impl Rope {
         let mut missing = len.saturating_sub(self.len());
         while missing > 0 {
             let step = missing.min(ZEROS.len() as u64);
-            self.append(Bytes::from_static(&ZEROS[..step as usize]));
+            self.seal();
+            self.push(Bytes::from_static(&ZEROS[..step as usize]));
             missing -= step;
         }
         if len >= self.tail_at {
@@ -236,11 +238,13 @@ mod tests {
     }
 
     #[test]
-    fn a_big_buffer_is_kept_and_read_as_it_is() {
-        let mut rope = Rope::default();
-        let big = Bytes::from(vec![7; 8192]);
-        rope.append(Bytes::from_static(b"head"));
-        rope.append(big.clone());
-        assert_eq!(rope.read(4, 8192).as_ptr(), big.as_ptr());
+    fn equal_files_share_their_bytes_however_they_were_written() {
+        let content = Bytes::from_iter((0..40_000).map(|at| (at % 251) as u8));
+        let [first, second] = [700, 9_000].map(|size| {
+            let mut rope = Rope::default();
+            content.chunks(size).for_each(|part| rope.append(Bytes::copy_from_slice(part)));
+            rope
+        });
+        assert_eq!(first.read(20_000, 100).as_ptr(), second.read(20_000, 100).as_ptr());
     }
 }

@@ -410,6 +410,12 @@ impl World {
         self.0.host(host).disk.slow_until()
     }
 
+    /// Whether a disk is working on an operation that takes time, such as a sync.
+    #[must_use]
+    pub fn is_disk_busy(&self, host: HostId) -> bool {
+        self.0.host(host).disk.is_busy()
+    }
+
     /// The bytes of a file from `from` on that would survive a power loss now, up to the first one that would not. Empty if the
     /// file does not exist.
     #[must_use]

@@ -11,10 +11,14 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
 /// The largest number of requests that wait for the task.
 const QUEUE: usize = 64;
+/// A write that nobody waits for is put off by `PAUSE_MS` for each so many lines of the longest file.
+const LINES_PER_PAUSE: usize = 500;
+const PAUSE_MS: usize = 100;
 
 /// Sends changes to the task.
 #[derive(Clone)]
@@ -119,6 +123,7 @@ impl Writer {
     async fn run(mut self, mut inbox: mpsc::Receiver<Request>) {
         let mut requests = Vec::with_capacity(QUEUE);
         while inbox.recv_many(&mut requests, QUEUE).await > 0 {
+            self.gather(&mut inbox, &mut requests).await;
             for (file, partition, offset) in requests.iter_mut().flat_map(|request| request.changes.drain(..)) {
                 self.files.get_mut(&file).expect("all files are there").set(partition, offset);
             }
@@ -129,6 +134,17 @@ impl Writer {
             for request in requests.drain(..) {
                 request.written.map(|written| written.send(()));
             }
+        }
+    }
+
+    /// Each write repeats all lines, so a large file waits for more changes, unless someone waits for the write.
+    async fn gather(&mut self, inbox: &mut mpsc::Receiver<Request>, requests: &mut Vec<Request>) {
+        let lines = self.files.values().map(|file| file.offsets.len()).max().unwrap_or(0);
+        let until = self.node.env.mono() + Duration::from_millis((lines / LINES_PER_PAUSE * PAUSE_MS) as u64);
+        let mut is_urgent = lines < LINES_PER_PAUSE || requests.iter().any(|request| request.written.is_some());
+        while !is_urgent && let Some(Some(request)) = self.node.env.until(until, inbox.recv()).await {
+            is_urgent = request.written.is_some();
+            requests.push(request);
         }
     }
 

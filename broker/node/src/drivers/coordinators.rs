@@ -69,7 +69,7 @@ pub(super) async fn run<M: Driven>(node: Arc<Node>, partitions: LocalPartitions)
                 served = topic.map(|topic| topic.id);
                 let all = topic.map(|topic| topic.partitions.keys().map(|index| (*index, topic.id)).collect());
                 start_all::<M>(&node, &partitions, all.unwrap_or_default());
-            } else if known.topic_ids().keys().any(|name| !image.topic_ids().contains_key(name)) {
+            } else if image.lacks_topic_of(&known) {
                 for coordinator in M::mailboxes(&node).all() {
                     let _ = coordinator.try_send(CoordinatorMessage::TopicsDeleted);
                 }

@@ -14,7 +14,7 @@ fn add_elections(history: &mut History, ctx: &Context) {
         let read =
             |partition| PartitionRead { partition, leader_epoch: LeaderEpoch(number), leader: Some(NodeId(number)) };
         let partitions = elected.clone().map(|(partition, _)| read(*partition)).collect();
-        let kind = OpKind::Metadata(MetadataRead::new(NodeId(number), partitions.into()));
+        let kind = OpKind::Metadata(MetadataRead::new(NodeId(number), partitions));
         let id = OpId(history.ops.len() as u64);
         let at = SimTime(end.0 + number as u64);
         history.ops.push(Op {

@@ -339,6 +339,12 @@ impl MetadataImage {
         self.check_invariants_since(&mut MetadataImage::default());
     }
 
+    /// Whether a topic name of an earlier image no longer exists.
+    #[must_use]
+    pub fn lacks_topic_of(&self, earlier: &MetadataImage) -> bool {
+        earlier.topics_by_name.diff(&self.topics_by_name).any(|item| matches!(item, DiffItem::Remove(..)))
+    }
+
     /// Checks these partitions of a topic.
     fn check_topic<'a>(
         &self,

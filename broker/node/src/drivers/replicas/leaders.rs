@@ -19,6 +19,8 @@ pub(super) struct Leaders {
     replicas: mpsc::Sender<ReplicaMessage>,
     /// There are few, and each turn of the driver visits them all.
     leaders: Vec<Leader>,
+    /// The only leader that can have a position of each partition.
+    sources: LeanMap<TopicIdPartition, NodeId>,
     throttle: Throttle,
 }
 
@@ -34,6 +36,8 @@ struct Leader {
     session: LeanMap<TopicIdPartition, FetchPosition>,
     /// The partitions whose position is not the one in the session.
     changed: LeanSet<TopicIdPartition>,
+    /// Without a session, no position is due before this time. `None` if there is none.
+    first_due: Option<MonoTime>,
     /// When each partition last got records without a session. Within one, the leader decides whose turn it is.
     served: LeanMap<TopicIdPartition, MonoTime>,
     /// Partitions that need the leader's log start and log end first.
@@ -54,13 +58,12 @@ impl Leader {
 
     /// When the next fetch is due; `None` if there is nothing to fetch.
     fn due(&self) -> Option<MonoTime> {
-        let due = match self.session.is_empty() {
-            true => {
-                self.changed.iter().filter_map(|partition| self.positions.get(partition)).map(|(due, _)| *due).min()
-            }
-            false => Some(MonoTime(0)),
-        };
+        let due = if self.session.is_empty() { self.first_due } else { Some(MonoTime(0)) };
         due.map(|due| due.max(self.held_until()))
+    }
+
+    fn find_first_due(&mut self) {
+        self.first_due = self.positions.values().map(|(due, _)| *due).min();
     }
 
     /// Stops fetching from the position in the session. The replica chooses the next one.
@@ -76,6 +79,7 @@ impl Leader {
     fn begin_session(&mut self) {
         self.session.clear();
         self.changed = self.positions.keys().copied().collect();
+        self.find_first_due();
     }
 
     /// Returns the changes to the session for the next request. `None` if there is nothing to fetch.
@@ -109,13 +113,17 @@ impl Leader {
             // The partition that has waited longest comes first, because only there does a large batch fit (KIP-74).
             listed.sort_by_cached_key(|(partition, _)| self.served.get(partition).copied());
         }
-        (!self.session.is_empty()).then_some(Positions { listed, forgotten, begins_session })
+        if self.session.is_empty() {
+            self.find_first_due();
+            return None;
+        }
+        Some(Positions { listed, forgotten, begins_session })
     }
 }
 
 impl Leaders {
     pub(super) fn new(node: Arc<Node>, replicas: mpsc::Sender<ReplicaMessage>) -> Self {
-        Leaders { node, replicas, leaders: Vec::new(), throttle: Throttle::default() }
+        Leaders { node, replicas, leaders: Vec::new(), sources: LeanMap::new(), throttle: Throttle::default() }
     }
 
     /// Reads the throttles of both sides.
@@ -129,8 +137,10 @@ impl Leaders {
     pub(super) fn fetch(&mut self, partition: TopicIdPartition, position: FetchPosition, delay: Duration) {
         self.withdraw(partition);
         let due = if delay.is_zero() { MonoTime(0) } else { self.node.env.mono() + delay };
+        self.sources.insert(partition, position.leader);
         let leader = self.leader(position.leader);
         leader.positions.insert(partition, (due, position));
+        leader.first_due = Some(leader.first_due.map_or(due, |first| first.min(due)));
         // After a response without records, a replica fetches from the same offset again. The session has that position, and only its
         // number changes. While a request is in flight, the number must stay, because it identifies the response.
         let numbered = |known: &FetchPosition| FetchPosition { number: position.number, ..*known } == position;
@@ -150,6 +160,7 @@ impl Leaders {
 
     pub(super) fn stop(&mut self, partition: TopicIdPartition) {
         self.withdraw(partition);
+        self.sources.remove(&partition);
         for leader in &mut self.leaders {
             leader.high_watermarks.remove(&partition);
             leader.served.remove(&partition);
@@ -158,11 +169,14 @@ impl Leaders {
 
     /// Removes what a partition was to ask next.
     fn withdraw(&mut self, partition: TopicIdPartition) {
+        let source = self.sources.get(&partition).copied();
         for leader in &mut self.leaders {
-            if leader.positions.remove(&partition).is_some() {
+            if source == Some(leader.id) && leader.positions.remove(&partition).is_some() {
                 leader.changed.insert(partition);
             }
-            leader.writing.remove(&partition);
+            if !leader.writing.is_empty() {
+                leader.writing.remove(&partition);
+            }
             leader.out_of_range.retain(|(other, ..)| *other != partition);
         }
     }
@@ -273,6 +287,7 @@ impl Leaders {
                 positions: LeanMap::new(),
                 session: LeanMap::new(),
                 changed: LeanSet::new(),
+                first_due: None,
                 served: LeanMap::new(),
                 out_of_range: VecDeque::new(),
                 writing: LeanSet::new(),
