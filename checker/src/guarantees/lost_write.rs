@@ -10,6 +10,7 @@ use crate::measures::harms::Harms;
 use crate::registry::{DIRTY_READ, LOST_WRITE, UNSEEN};
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::{Offset, TopicIdPartition};
+use std::cell::OnceCell;
 
 /// `lost-write`, `unseen` and `dirty-read`.
 ///
@@ -25,11 +26,12 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context, harms: &mut Harms) -> Vec<
         let polls = view.polls.iter().copied().filter(|_| ctx.every_record_is_read);
         let furthest = polls.max_by_key(|at| index.poll(*at).1.next_position);
         let committed_reads = &final_committed_reads(index, view);
-        for at in &view.sends {
-            let at = Write { index, ctx, partition: *partition, view, at: *at, reached_end, furthest, committed_reads };
+        let (partition, passes) = (*partition, &OnceCell::new());
+        for &at in &view.sends {
+            let at = Write { index, ctx, partition, view, at, reached_end, furthest, committed_reads, passes };
             at.check(&mut lost, &mut unseen, harms);
         }
-        dirty_reads(index, ctx, *partition, view, reached_end, &mut dirty);
+        dirty_reads(index, ctx, partition, view, reached_end, &mut dirty);
     }
     for topic in &ctx.vanished_topics {
         unseen.opportunity(1);
@@ -58,6 +60,30 @@ struct Write<'a> {
     furthest: Option<u32>,
     /// See [`final_committed_reads`].
     committed_reads: &'a [u32],
+    /// Most runs never need them.
+    passes: &'a OnceCell<Passes>,
+}
+
+/// The polls of a partition that moved their position, in the order of the log.
+struct Passes {
+    polls: Vec<u32>,
+    /// The most offsets that one of them passed.
+    longest: i64,
+}
+
+impl Passes {
+    fn new(index: &Index<'_>, view: &PartitionView) -> Self {
+        let length = |at: &u32| index.poll(*at).1.next_position.0.saturating_sub(index.poll(*at).1.position.0);
+        let mut polls = Vec::from_iter(view.polls.iter().copied().filter(|at| length(at) > 0));
+        polls.sort_by_key(|at| index.poll(*at).1.position);
+        Passes { longest: polls.iter().map(length).max().unwrap_or(0), polls }
+    }
+
+    /// Includes all that passed `offset`.
+    fn near(&self, index: &Index<'_>, offset: Offset) -> &[u32] {
+        let up_to = |offset: i64| self.polls.partition_point(|at| index.poll(*at).1.position.0 <= offset);
+        &self.polls[up_to(offset.0.saturating_sub(self.longest))..up_to(offset.0)]
+    }
 }
 
 impl Write<'_> {
@@ -154,11 +180,8 @@ impl Write<'_> {
             let (op, poll) = self.index.poll(**at);
             op.invoked > acked && poll.position <= offset && offset < poll.next_position
         };
-        let last = self.view.polls.iter().rev();
-        last.clone()
-            .find(|at| passed(at) && self.index.poll(**at).1.is_final)
-            .or_else(|| last.clone().find(passed))
-            .copied()
+        let near = self.passes.get_or_init(|| Passes::new(self.index, self.view)).near(self.index, offset);
+        near.iter().filter(passed).copied().max_by_key(|at| (self.index.poll(*at).1.is_final, *at))
     }
 
     /// The record at `offset` is lost. That shows when `reader` passes the offset without it, or else at the end.

@@ -92,6 +92,12 @@ impl Baseline {
     }
 }
 
+/// A draw that was saved before 0.6.0 does not state its timeouts, which later builds would lengthen.
+fn with_stated_defaults(scenario: &str) -> String {
+    let has_them = scenario.lines().any(|line| line.starts_with("defaults ="));
+    format!("{}{scenario}", if has_them { "" } else { "defaults = \"short\"\n" })
+}
+
 fn lengthen(scenario: &str, times: u32) -> Option<String> {
     let (before, rest) = scenario.split_once("\nduration = \"")?;
     let (seconds, after) = rest.split_once("s\"")?;
@@ -153,7 +159,7 @@ impl Build {
     pub(super) fn save_draw(&self, seed: u32) -> Result<String> {
         let (mut show, name) = (Command::new(&self.binary), format!("draw-{seed}.toml"));
         show.args(["scenario", "show", "swarm", "--seed", &seed.to_string()]);
-        fs::write(self.folder.join(&name), output_of(show)?)?;
+        fs::write(self.folder.join(&name), with_stated_defaults(&output_of(show)?))?;
         Ok(name)
     }
 

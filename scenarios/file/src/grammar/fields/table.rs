@@ -54,9 +54,7 @@ impl<'a> Fields<'a> {
     }
 
     pub(crate) fn get(&mut self, key: &'static str) -> Option<Value<'a>> {
-        if !self.asked.contains(&key) {
-            self.asked.push(key);
-        }
+        self.asked.push(key);
         let (name, value) = self.table.get_key_value(key)?;
         Some(Value { errors: self.errors, name: key.to_string(), key_span: name.span(), value })
     }
@@ -139,7 +137,9 @@ impl<'a> Fields<'a> {
             if self.errors.is_full() {
                 break;
             }
-            entry.report_unknown_key(&self.what, &entry.name, known);
+            let mut listed = std::collections::BTreeSet::new();
+            let known = Vec::from_iter(known.iter().copied().filter(|key| listed.insert(*key)));
+            entry.report_unknown_key(&self.what, &entry.name, &known);
         }
     }
 }

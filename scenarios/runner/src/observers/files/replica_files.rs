@@ -2,7 +2,7 @@
 
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId};
-use broker_wire::record_batch::{BatchError, split_batches};
+use broker_wire::record_batch::{BatchError, BatchHeader, HEADER_LEN, RecordBatch, split_batches};
 use bytes::{Buf, Bytes};
 use checker::{BatchEnd, LastBatch, OffsetEntry, ProducerRow, ReplicaEnd, SegmentEnd, SnapshotEnd, TimeEntry};
 use sim::DiskSnapshot;
@@ -148,10 +148,20 @@ pub(crate) fn named(disk: &DiskSnapshot, folder: &str, suffix: &str) -> Vec<i64>
 /// The base offset of the first batch in a folder that a power loss could take away.
 pub(crate) fn first_unsynced(world: &sim::World, host: sim::HostId, folder: &str) -> Option<Offset> {
     let (name, durable) = world.unsynced_files(host, folder).into_iter().find(|(name, _)| name.ends_with(".log"))?;
-    let bytes = world.files_snapshot(host, folder, &|other| other == name).read(&format!("{folder}{name}"))?;
+    let disk = world.files_snapshot(host, folder, &|other| other == name);
+    let path = format!("{folder}{name}");
+    // Usually a batch begins where the synced bytes end. Its checksum shows that without a scan of the segment.
+    let header = BatchHeader::parse(&disk.read_at(&path, durable, HEADER_LEN)?);
+    if let Ok(header) = header
+        && RecordBatch::parse(disk.read_at(&path, durable, header.size())?).is_ok()
+    {
+        return Some(header.base());
+    }
+
+    let bytes = disk.read(&path)?;
     let mut position = 0;
     loop {
-        let header = broker_wire::record_batch::BatchHeader::parse(bytes.get(position..)?).ok()?;
+        let header = BatchHeader::parse(bytes.get(position..)?).ok()?;
         position += header.size();
         if position as u64 > durable {
             return Some(header.base());

@@ -62,7 +62,7 @@ pub(super) fn report(
         RunEnd::PollLimit if scenario.run.max_work.is_some() => {
             Evidence { cut: Some(Cut::FinalChecks), stuck: None, ..cut_off(notes, &Cut::FinalChecks.reason()) }
         }
-        RunEnd::PollLimit => cut_off(notes, "tasks ran without end while simulated time stood still"),
+        RunEnd::PollLimit => cut_off(notes, "tasks ran without end, and did many times the work of such a run"),
         RunEnd::Stuck => cut_off(notes, "all tasks waited for each other"),
     };
 

@@ -123,6 +123,13 @@ pub fn requests_of(scenario: &Scenario) -> u128 {
     traffic.operations + traffic.topics.values().map(|load| load.records).sum::<u128>()
 }
 
+/// Like [`requests_of`], with one request per second from each broker and each client to each broker.
+pub(crate) fn all_requests_of(scenario: &Scenario) -> u128 {
+    let brokers = u128::from(scenario.cluster.brokers);
+    let clients: u128 = Traffic::of(scenario).topics.values().map(|load| load.clients).sum();
+    requests_of(scenario) + (brokers + clients) * brokers * u128::from(scenario.run.duration.0.as_secs())
+}
+
 /// Whether the end of a run waits only briefly for sessions and for the cleanup.
 pub fn has_short_end(scenario: &Scenario) -> bool {
     let waits = [checker_context::time_for_cleanup(scenario), crate::phases::time_limits::longest_session(scenario)];

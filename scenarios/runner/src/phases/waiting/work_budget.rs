@@ -1,10 +1,13 @@
 //! The budget of a run, `max-work`. Unlike its time, the work of a run is the same on each machine.
 
+use crate::phases::preflight::resource_estimates::all_requests_of;
 use checker::{CheckInfo, CheckResult, Evidence, WORK_LIMIT};
 use scenarios_file::Scenario;
 
-/// The limit of a run without a budget. Only tasks that spin reach it.
+/// The limit of a small run without a budget. Only tasks that spin reach it.
 const MOST: u64 = 50_000_000;
+/// What a run may take in addition for each request that its size explains. This is several times the usual work.
+const PER_REQUEST: u128 = 100;
 /// A mutant of Apache Kafka often spins. Its budget is several times the work of a healthy cluster, for the duration of
 /// the scenario and for the longest waits of the final checks.
 const MUTANT_WORK_PER_SECOND: u64 = 10_000;
@@ -23,7 +26,8 @@ pub(crate) enum Cut {
 pub(crate) fn limit(scenario: &Scenario) -> u64 {
     let seconds = scenario.run.duration.0.as_secs() + MUTANT_EXTRA_SECONDS;
     let of_mutant = scenario.cluster.software.has_mutant().then(|| MOST.min(seconds * MUTANT_WORK_PER_SECOND));
-    scenario.run.max_work.or(of_mutant).unwrap_or(MOST)
+    let of_size = u64::try_from(PER_REQUEST * all_requests_of(scenario)).unwrap_or(u64::MAX);
+    scenario.run.max_work.or(of_mutant).unwrap_or(MOST.saturating_add(of_size))
 }
 
 pub(crate) fn ends_traffic(scenario: &Scenario, world: &sim::World) -> bool {
@@ -50,5 +54,18 @@ impl Cut {
                 check.not_judge(WORK_LIMIT, 1);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limit_grows_with_the_cluster_and_the_duration() {
+        let limit_of = |size: &str| limit(&format!("name = 'a'\n{size}").parse().unwrap());
+        assert!(limit_of("") < 51_000_000);
+        // Such a run takes about 65,000,000 polls.
+        assert!(limit_of("cluster.brokers = 30\nrun.duration = '1h'") > 300_000_000);
     }
 }

@@ -125,10 +125,11 @@ pub(super) fn select_with_settings(
 
 /// The scenarios in a folder of the catalog that run only if the user names them or their tag.
 fn only_by_name(folder: &str, tags: &[String]) -> Option<Requirement> {
-    let is_catalog = !Path::new(folder).exists() && scenarios_file::find(folder).is_none();
+    if !tags.is_empty() || Path::new(folder).exists() || scenarios_file::find(folder).is_some() {
+        return None;
+    }
     let entries = scenarios_file::list_catalog().into_iter();
-    let skipped =
-        entries.filter(|entry| is_catalog && tags.is_empty() && entry.is_in(folder) && needs_name(entry, tags));
+    let skipped = entries.filter(|entry| entry.is_in(folder) && needs_name(entry, tags));
     left_out(
         &Vec::from_iter(skipped.map(|entry| entry.name)),
         "they are slow or fail on purpose; name them to run them",
