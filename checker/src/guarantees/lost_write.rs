@@ -26,7 +26,8 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context, harms: &mut Harms) -> Vec<
         let polls = view.polls.iter().copied().filter(|_| ctx.every_record_is_read);
         let furthest = polls.max_by_key(|at| index.poll(*at).1.next_position);
         let committed_reads = &final_committed_reads(index, view);
-        let (partition, passes) = (*partition, &OnceCell::new());
+        let partition = *partition;
+        let passes = &OnceCell::new();
         for &at in &view.sends {
             let at = Write { index, ctx, partition, view, at, reached_end, furthest, committed_reads, passes };
             at.check(&mut lost, &mut unseen, harms);

@@ -18,6 +18,7 @@ pub mod partition_rules;
 pub mod phases;
 pub mod planted_bugs;
 mod rounds;
+mod scenario_size;
 pub mod time_limits;
 #[cfg(unix)]
 pub mod torture;

@@ -18,7 +18,7 @@ workload = [
 
 const DESCRIBED: &str = "\
 Topic: orders\tTopicId: 5bPS6_FGSAekOv5SqRCxcg\tPartitionCount: 2\tReplicationFactor: 2\t\
-Configs: cleanup.policy=compact,delete,min.insync.replicas=2
+Configs: cleanup.policy=compact,delete,message.format.version=2.8-IV1,message.timestamp.difference.max.ms=900000
 \tTopic: orders\tPartition: 0\tLeader: 40\tReplicas: 40,0\tIsr: 40,0\tElr: \tLastKnownElr:\x20
 \tTopic: orders\tPartition: 1\tLeader: 7\tReplicas: 7,12\tIsr: 7\tElr: \tLastKnownElr:\x20
 Topic: __consumer_offsets\tPartitionCount: 1\tReplicationFactor: 1\tConfigs: cleanup.policy=compact
@@ -130,7 +130,10 @@ fn described_topics_keep_their_replicas_and_settings() {
     let topic = &saved_scenario(&user)["topic"][0];
     assert_eq!(topic["replicas"].to_string(), "[[4, 1], [2, 3]]");
     assert_eq!(topic["config"]["cleanup.policy"].as_str(), Some("compact,delete"));
+    assert_eq!(topic["config"]["message.timestamp.after.max.ms"].as_integer(), Some(900_000));
     user.sees("run leader-crash --config topics.txt", 14, &["has its own topics"]);
+    user.edit("topics.txt", "message.format.version", "vendor.key");
+    user.sees("run mine.toml --config topics.txt", 14, &["topic orders", "vendor.key", "remove it from the file"]);
     user.edit("topics.txt", "PartitionCount: 2", "PartitionCount: 3");
     user.sees("run mine.toml --config topics.txt", 14, &["topic orders has 3 partitions, but 2 are listed"]);
 }
@@ -153,7 +156,8 @@ fn the_resources_of_strimzi_describe_nodes_and_topics() {
     user.sees("run mine.toml --seed 1 --config shop.yaml --out out", 0, &["read 5 brokers and 1 topic"]);
 
     let saved = saved_scenario(&user);
-    let (cluster, topic) = (&saved["cluster"], &saved["topic"][0]);
+    let cluster = &saved["cluster"];
+    let topic = &saved["topic"][0];
     let sizes = [&cluster["brokers"], &cluster["controllers"], &topic["partitions"], &topic["replication-factor"]];
     assert_eq!(sizes.map(|size| size.as_integer().unwrap()), [5, 1, 7, 4]);
 }

@@ -304,7 +304,8 @@ impl Net {
 
     /// `None` if one of the hosts does not exist.
     pub(crate) fn link(&mut self, from: HostId, to: HostId) -> Option<&mut Link> {
-        let (sender, receiver) = (self.hosts.get(from.index())?, self.hosts.get(to.index())?);
+        let sender = self.hosts.get(from.index())?;
+        let receiver = self.hosts.get(to.index())?;
         let row = &mut self.links[from.index()];
         if row.len() <= to.index() {
             row.resize_with(to.index() + 1, || None);

@@ -18,7 +18,7 @@ const DIMENSIONS: [(&str, u32, &[u32]); 8] = [
 /// A command that takes longer gets an empty cell, as does a size that the build refuses.
 const LIMIT: [&str; 2] = ["timeout", "300"];
 
-/// A scenario with a crash, and with further faults that change nothing. `must_fail` adds a limit that the crash exceeds.
+/// A scenario with a crash, and further faults that change nothing. `must_fail` adds a limit that the crash exceeds.
 fn scenario(dimension: &str, size: u32, must_fail: bool) -> String {
     let [brokers, topics, partitions, producers, members, faults, seconds, rate] =
         DIMENSIONS.map(|(name, smallest, _)| if name == dimension { size } else { smallest });

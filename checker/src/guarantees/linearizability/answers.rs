@@ -65,16 +65,17 @@ fn check_metadata(index: &Index<'_>, ctx: &Context, excuse: Option<Reason>) -> C
     for at in &index.metadata {
         let OpKind::Metadata(read) = &index.op(*at).kind else { continue };
         let mut topics: LeanMap<TopicId, LeanSet<i32>> = LeanMap::new();
-        for one in &*read.partitions {
-            let (subject, epoch) = ((read.broker, one.partition), one.leader_epoch);
+        for listed in &*read.partitions {
+            let subject = (read.broker, listed.partition);
+            let epoch = listed.leader_epoch;
             epochs.push(Answer { subject, oldest: epoch, newest: epoch, at: *at });
-            topics.entry(one.partition.topic).or_default().insert(one.partition.partition);
-            let Some(leader) = one.leader else { continue };
-            let (first, before) = *leaders.entry((one.partition, epoch)).or_insert((leader, *at));
+            topics.entry(listed.partition.topic).or_default().insert(listed.partition.partition);
+            let Some(leader) = listed.leader else { continue };
+            let (first, before) = *leaders.entry((listed.partition, epoch)).or_insert((leader, *at));
             result.opportunity(u64::from(before != *at));
             if first != leader {
                 result.find(METADATA_ANSWERS, ctx, excuse, Some(index.op(*at).invoked.0), || {
-                    let name = ctx.partition_name(one.partition);
+                    let name = ctx.partition_name(listed.partition);
                     let (first, leader) = (ctx.node_name(first), ctx.node_name(leader));
                     let what = format!("{name}: two leaders of leader epoch {epoch}: {first} and {leader}");
                     vec![what, index.describe(ctx, before), index.describe(ctx, *at)]

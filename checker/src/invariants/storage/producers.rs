@@ -39,7 +39,9 @@ pub(super) fn check(
     for snapshot in snapshots {
         while let Some(batch) = batches.next_if(|batch| batch.last < snapshot.end) {
             replay(&mut replayed, batch);
-            required.extend(batch.producer.filter(|_| batch.last >= deleted).map(|stamp| (stamp.id, batch.last)));
+            if batch.last >= deleted {
+                required.extend(batch.producer.map(|stamp| (stamp.id, batch.last)));
+            }
         }
         let across = batches.peek().filter(|batch| batch.base < snapshot.end);
         let what = match &snapshot.producers {

@@ -113,11 +113,11 @@ pub(super) const MUTATIONS: &[(&str, &str, Mutation)] = &[
         });
         let Some((at, _, partition, epoch)) = before.copied() else { return false };
         let OpKind::Metadata(read) = &mut history.ops[at].kind else { return false };
-        let one = std::sync::Arc::make_mut(&mut read.partitions)
+        let listed = std::sync::Arc::make_mut(&mut read.partitions)
             .iter_mut()
-            .find(|one| one.partition == partition)
+            .find(|listed| listed.partition == partition)
             .expect("it was reported");
-        (one.leader_epoch, one.leader) = (LeaderEpoch(epoch.0 + 100), None);
+        (listed.leader_epoch, listed.leader) = (LeaderEpoch(epoch.0 + 100), None);
         true
     }),
     ("metadata-answers", "a leader epoch has two leaders", |history| {

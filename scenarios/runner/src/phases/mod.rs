@@ -20,6 +20,7 @@ mod waiting;
 
 mod traffic;
 
+pub use crate::scenario_size::requests_of;
 pub use clients::{Clients, Judged, Seen};
 pub use options::thread_cpu;
 pub use options::{Observer, Options, Overtime, Phase, Status};
@@ -28,7 +29,7 @@ pub use outcome::node_failures::{NODE_CHECKS, judge_failures};
 pub use outcome::real_cluster::provokes_difference;
 pub(crate) use outcome::requirements::idle_workload;
 pub use preflight::refusals::{refused_nemeses, refused_workloads};
-pub use preflight::resource_estimates::{MAX_MEMORY, has_short_end, requests_of, unmet_needs};
+pub use preflight::resource_estimates::{MAX_MEMORY, has_short_end, unmet_needs};
 pub use setup::Setup;
 pub use traffic::{Traffic, Workloads};
 

@@ -309,7 +309,8 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
     let named = clients.into_iter().zip(owners).map(|((kind, main), index)| {
         let count = counts.entry(kind).or_default();
         *count += 1;
-        let (name, workload) = (format!("{kind}-{count}"), &scenario.workloads[index]);
+        let name = format!("{kind}-{count}");
+        let workload = &scenario.workloads[index];
         if let Some(rack) = workload.rack_of(earlier[index]) {
             let placed = PlacedClient { name: name.clone(), rack: rack.to_owned(), workload: workload.clone() };
             scene.shared.members.placed().push(placed);

@@ -89,6 +89,18 @@ pub(super) fn add_resource(found: &mut Found, resource: &Value) -> Result<(), St
     found.add_topic(topic, config, Vec::new())
 }
 
+/// Replaces the keys that only Kafka 3 and earlier have. The two about formats concern clients older than 0.11.
+fn of_kafka_4(mut config: Vec<(&str, String)>) -> Vec<(&str, String)> {
+    config.retain(|(key, _)| !["message.format.version", "message.downconversion.enable"].contains(key));
+    let difference = config.extract_if(.., |(key, _)| *key == "message.timestamp.difference.max.ms").last();
+    if let Some((_, limit)) = difference {
+        // They come first, so that the topic's own values replace them.
+        let keys = ["message.timestamp.before.max.ms", "message.timestamp.after.max.ms"];
+        config.splice(..0, keys.map(|key| (key, limit.clone())));
+    }
+    config
+}
+
 impl Found {
     fn add_topic(
         &mut self,
@@ -103,8 +115,9 @@ impl Found {
         } else if topic.name.starts_with("__") {
             self.notes.push(format!("left out the internal topic {name}"));
         } else {
-            for (key, value) in config {
-                topic.set(key, &value).map_err(|why| format!("topic {name}: {why}"))?;
+            for (key, value) in of_kafka_4(config) {
+                let remedy = "to test without the setting, remove it from the file";
+                topic.set(key, &value).map_err(|why| format!("topic {name}: {why}; {remedy}"))?;
             }
             self.layout.add(topic, assignment)?;
         }

@@ -2,17 +2,18 @@
 
 use crate::phases::checker_context;
 use crate::phases::time_limits::millis;
-use broker_types::lean::LeanMap;
+use crate::scenario_size::Traffic;
 use broker_types::observation::CoordinatorKind;
-use scenarios_file::{Bytes, Rate, Scenario, Workload};
+use scenarios_file::{Bytes, Scenario};
 
 /// The default of `--max-memory`.
 pub const MAX_MEMORY: Bytes = Bytes(4 << 30);
 
 // Bytes of memory. Disks and the history stay in memory until the verdict.
 const PER_RUN: u128 = 64 << 20;
+const PER_BROKER: u128 = 768 << 10;
 const PER_REPLICA: u128 = 32 << 10;
-const PER_RECORD: u128 = 2 << 10;
+const PER_RECORD: u128 = 1536;
 const PER_READ: u128 = 1 << 10;
 const PER_OPERATION: u128 = 12 << 10;
 const PER_CLIENT: u128 = 96 << 10;
@@ -22,113 +23,6 @@ const PER_KNOWN_PARTITION: u128 = 1 << 10;
 const PER_POLLED_SECOND: u128 = 512;
 /// The connection over which one broker replicates from another.
 const PER_FETCHER: u128 = 24 << 10;
-
-/// The size that is assumed for records of transactions.
-const SMALL_RECORD: u128 = 16;
-
-/// The traffic of one topic in a whole run.
-#[derive(Clone, Copy, Default)]
-struct Load {
-    records: u128,
-    bytes: u128,
-    /// Clients and groups that each read every record.
-    readers: u128,
-    clients: u128,
-}
-
-#[derive(Default)]
-struct Traffic<'a> {
-    topics: LeanMap<&'a str, Load>,
-    /// Transactions and administrative requests.
-    operations: u128,
-}
-
-impl<'a> Traffic<'a> {
-    fn of(scenario: &'a Scenario) -> Self {
-        let duration = scenario.run.duration.0;
-        let count = |rate: Rate| duration.as_nanos() / rate.interval().as_nanos();
-        // These clients wait for each result, so they do not reach every rate.
-        let in_turn = |rate, clients: u32| count(rate).min(duration.as_millis() * u128::from(clients));
-        let mut traffic = Traffic::default();
-        for workload in &scenario.workloads {
-            match workload {
-                Workload::Produce(one) => {
-                    let size = one.value_bytes.min.0.midpoint(one.value_bytes.max.0);
-                    traffic.write(&one.topic, count(one.rate), size.into());
-                }
-                Workload::Consume(one) => {
-                    for topic in one.topics() {
-                        traffic.load(topic).readers += u128::from(one.clients.unwrap_or(1));
-                    }
-                }
-                Workload::Query(requests)
-                | Workload::AdminRequests(requests)
-                | Workload::RequestSequences(requests)
-                | Workload::Access(requests) => {
-                    traffic.operations += in_turn(requests.rate, requests.clients);
-                }
-                Workload::ShareConsume(share) => traffic.load(&share.topic).readers += 1,
-                Workload::Transform(one) => traffic.load(&one.from).readers += 1,
-                Workload::AdminChurn(one) => traffic.operations += in_turn(one.rate, one.clients),
-                Workload::Transfer(one) => {
-                    let transactions = in_turn(one.rate, one.clients);
-                    traffic.operations += transactions;
-                    traffic.write(&one.topic, 2 * transactions, SMALL_RECORD);
-                }
-                Workload::ListAppend(one) => {
-                    let transactions = in_turn(one.rate, one.clients);
-                    traffic.operations += transactions;
-                    let records = transactions * u128::from(one.ops_per_transaction);
-                    for topic in &one.topics {
-                        traffic.write(topic, records / one.topics.len() as u128, SMALL_RECORD);
-                    }
-                }
-            }
-        }
-        for workload in &scenario.workloads {
-            match workload {
-                Workload::Produce(producers) => traffic.load(&producers.topic).clients += u128::from(producers.clients),
-                Workload::Consume(consumers) => {
-                    traffic.load(&consumers.topic).clients += u128::from(consumers.clients.unwrap_or(0))
-                }
-                _ => {}
-            }
-            if let Some((topic, group)) = workload.membership() {
-                traffic.load(topic).clients += u128::from(group.members);
-            }
-            if let Workload::Transform(one) = workload {
-                // A chain of these can double the number with each link.
-                let records = traffic.load(&one.from).records.min(u64::MAX.into());
-                traffic.operations += records / u128::from(one.batch.max(1));
-                traffic.write(&one.to, records, SMALL_RECORD);
-            }
-        }
-        traffic
-    }
-
-    fn load(&mut self, topic: &'a str) -> &mut Load {
-        self.topics.entry(topic).or_default()
-    }
-
-    fn write(&mut self, topic: &'a str, records: u128, size: u128) {
-        let load = self.load(topic);
-        load.records += records;
-        load.bytes += records * size;
-    }
-}
-
-/// The number of records and other operations that the workloads send.
-pub fn requests_of(scenario: &Scenario) -> u128 {
-    let traffic = Traffic::of(scenario);
-    traffic.operations + traffic.topics.values().map(|load| load.records).sum::<u128>()
-}
-
-/// Like [`requests_of`], with one request per second from each broker and each client to each broker.
-pub(crate) fn all_requests_of(scenario: &Scenario) -> u128 {
-    let brokers = u128::from(scenario.cluster.brokers);
-    let clients: u128 = Traffic::of(scenario).topics.values().map(|load| load.clients).sum();
-    requests_of(scenario) + (brokers + clients) * brokers * u128::from(scenario.run.duration.0.as_secs())
-}
 
 /// Whether the end of a run waits only briefly for sessions and for the cleanup.
 pub fn has_short_end(scenario: &Scenario) -> bool {
@@ -143,7 +37,8 @@ pub fn unmet_needs(scenario: &Scenario, max_memory: Bytes) -> Vec<String> {
     let (mut memory, mut records, mut bytes, mut replicas) = (PER_RUN + traffic.operations * PER_OPERATION, 0, 0, 0);
     for topic in scenario.all_topics() {
         let (load, copies) = (*traffic.load(&topic.name), u128::from(topic.replication_factor));
-        let (partitions, seconds) = (u128::from(topic.partitions), u128::from(scenario.run.duration.0.as_secs()));
+        let partitions = u128::from(topic.partitions);
+        let seconds = u128::from(scenario.run.duration.0.as_secs());
         // The replicas share their bytes, apart from those that one of them copies after an outage.
         memory += load.bytes * 3 / 2 + load.records * (PER_RECORD + load.readers * PER_READ);
         memory += load.clients * (PER_CLIENT + partitions * PER_KNOWN_PARTITION);
@@ -161,7 +56,8 @@ pub fn unmet_needs(scenario: &Scenario, max_memory: Bytes) -> Vec<String> {
         let copies = checker_context::coordinators_topic(scenario, kind).replication_factor;
         replicas += u128::from(millis(scenario, key, 3)) * u128::from(copies);
     }
-    memory += replicas * PER_REPLICA + replicas.min(u128::from(scenario.cluster.brokers).pow(2)) * PER_FETCHER;
+    let brokers = u128::from(scenario.cluster.brokers);
+    memory += brokers * PER_BROKER + replicas * PER_REPLICA + replicas.min(brokers.pow(2)) * PER_FETCHER;
     if memory > max_memory.0.into() {
         let (memory, bytes) = (rounded_up(memory), rounded_up(bytes));
         unmet.push(format!(

@@ -1,6 +1,6 @@
 //! The budget of a run, `max-work`. Unlike its time, the work of a run is the same on each machine.
 
-use crate::phases::preflight::resource_estimates::all_requests_of;
+use crate::scenario_size::all_requests_of;
 use checker::{CheckInfo, CheckResult, Evidence, WORK_LIMIT};
 use scenarios_file::Scenario;
 

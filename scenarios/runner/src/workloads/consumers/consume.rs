@@ -240,7 +240,8 @@ pub(crate) async fn read_all(
     reading: &Reading,
     mut take: impl FnMut(&ConsumedRecord),
 ) -> Vec<TopicIdPartition> {
-    let (topic, deadline) = (&reading.topic, reading.deadline);
+    let topic = &reading.topic;
+    let deadline = reading.deadline;
     let patience = deadline.since(env.mono());
     let Some(Ok(described)) = env.until(deadline, client.topic(topic)).await else { return Vec::new() };
     let Some(topic_id) = described.id else { return Vec::new() };
