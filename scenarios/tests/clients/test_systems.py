@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 
@@ -74,3 +75,12 @@ def test_a_hunt_keeps_the_faults_of_its_runs_and_counts_what_the_application_has
         code, found, _ = trial(folder, "hunt", "--corpus", "kept", "--campaign", campaign, "--runs", seeds, *command)
         assert code == 0 and list(folder.glob("kept/kept-*.toml")), found["failures"]
     assert [one["signals"] for one in found["reach"]["features"] if one["feature"] == "application"] == [2], "both assertions have held"
+
+
+@pytest.mark.parametrize("runs", [long(2), rate(50)])
+def test_the_spring_example_passes(folder, runs):
+    shutil.copytree(EXAMPLES / "spring", folder / "spring")
+    subprocess.run(["mvn", "-B", "-q", "package"], cwd=folder / "spring", check=True)
+    hunt = ["hunt", "--runs", runs, "--input", "orders.jsonl", "--system", "orders.toml"]
+    code, found, _ = trial(folder / "spring", *hunt, PATH=shop_path())
+    assert code == 0 and found["verdicts"] == {"pass": runs + 1}, found["failures"]
