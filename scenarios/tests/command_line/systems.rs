@@ -69,6 +69,14 @@ fn each_kind_of_fault_reaches_a_service() {
 
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
+fn a_pause_does_not_use_up_the_time_to_become_ready() {
+    let user = user("[[step]]\nat = '1s'\npause-command = { service = 'db', for = '130s' }\n");
+    user.edit("shop.toml", "\"./store\"", "'sleep 2; sleep 2; exec ./store'");
+    user.sees(RUN, 0, &["The check passed: rows 0123."]);
+}
+
+#[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_system_that_cannot_work_gets_its_cause() {
     let user = user("");
     for (service, code, why) in [

@@ -41,6 +41,8 @@ pub(crate) struct Command {
     pub(crate) health: Option<Result<(), String>>,
     /// When its latest process started.
     pub(crate) started: SimTime,
+    /// When that process last started or resumed.
+    pub(crate) running_since: SimTime,
     /// Whether that process has fetched.
     pub(crate) has_fetched: bool,
     /// Whether a process is expected to. A service is, once one has.
@@ -69,6 +71,7 @@ impl Command {
             instance,
             state: if plan.has_command { State::Down } else { State::Absent },
             started: SimTime(0),
+            running_since: SimTime(0),
             has_fetched: false,
             is_consumer: member.role == Role::Command && plan.goal.requests.is_none(),
             is_client: false,
@@ -189,6 +192,9 @@ impl Command {
         if order == Order::Start {
             (self.started, self.has_fetched) = (now, false);
             self.is_ready |= !self.member.has_probe() && self.member.role != Role::Once;
+        }
+        if state == State::Running {
+            self.running_since = now;
         }
         self.state = state;
         out.push(Output::Order(self.instance, order));

@@ -50,7 +50,7 @@ impl Commands {
             let time = command.member.ready_time();
             let why = match command.ending() {
                 Some(Ending::Exited(exit)) => format!("it {} before it {past}", exit.phrase()),
-                None if command.works() && now >= command.started + time => {
+                None if command.works() && now >= command.running_since + time => {
                     format!("it did not {present} within {time:?}")
                 }
                 _ => return None,

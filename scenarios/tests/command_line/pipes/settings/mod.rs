@@ -54,7 +54,7 @@ fn a_run_that_needs_too_much_memory_does_not_start() {
     let folder = folder("");
     for command in ["scenario check", "run", "explore"] {
         let text = unquoted_output(folder.path(), &format!("{command} own.toml --max-memory 1MiB"), 14);
-        assert!(text.contains("--max-memory 65MiB"), "{text}");
+        assert!(text.contains("--max-memory 66MiB"), "{text}");
     }
-    unquoted_output(folder.path(), "scenario check own.toml --max-memory 65MiB", 0);
+    unquoted_output(folder.path(), "scenario check own.toml --max-memory 66MiB", 0);
 }

@@ -36,7 +36,13 @@ public class Orders {
     /** Responds only after Kafka has acknowledged the order. */
     @PostMapping("/orders")
     void accept(@RequestBody Order order) throws ExecutionException, InterruptedException {
-        kafka.send("orders", order.id(), order.id()).get();
+        try {
+            kafka.send("orders", order.id(), order.id()).get();
+        } catch (ExecutionException | RuntimeException failure) {
+            // After a fatal error, a producer would refuse all later records.
+            kafka.getProducerFactory().reset();
+            throw failure;
+        }
     }
 
     /** Kafka can deliver an order again, so the insert ignores a known one. */
