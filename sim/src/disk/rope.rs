@@ -1,6 +1,6 @@
 //! The content of a file as a list of shared buffers.
 
-use super::shared_chunks;
+use super::shared_chunks::Chunk;
 use bytes::{Bytes, BytesMut};
 
 /// Appended bytes are cut into chunks at the multiples of this size, so that equal files have equal chunks.
@@ -12,7 +12,7 @@ static ZEROS: [u8; 16 * CHUNK] = [0; 16 * CHUNK];
 #[derive(Clone, Default)]
 pub(crate) struct Rope {
     /// Chunks with the position of their first byte, in order, without gaps. None of them is empty.
-    chunks: Vec<(u64, Bytes)>,
+    chunks: Vec<(u64, Chunk)>,
     /// The bytes that were appended since the last chunk.
     tail: Vec<u8>,
     /// The position of the tail, which is the end of the last chunk.
@@ -47,12 +47,12 @@ impl Rope {
 
     fn seal(&mut self) {
         if !self.tail.is_empty() {
-            self.push(shared_chunks::share(&self.tail));
+            self.push(Chunk::shared(&self.tail));
             self.tail.clear();
         }
     }
 
-    fn push(&mut self, chunk: Bytes) {
+    fn push(&mut self, chunk: Chunk) {
         let at = self.tail_at;
         self.tail_at += chunk.len() as u64;
         self.chunks.push((at, chunk));
@@ -69,19 +69,16 @@ impl Rope {
             return Bytes::copy_from_slice(&self.tail[(from - self.tail_at) as usize..(end - self.tail_at) as usize]);
         }
         let (at, chunk) = &self.chunks[self.chunk_at(from)];
-        chunk.slice((from - at) as usize..chunk.len().min((end - at) as usize))
+        chunk.slice((from - at) as usize..chunk.len().min((end - at) as usize)).bytes()
     }
 
     /// The slices that make up `from..end`.
-    fn pieces(&self, from: u64, end: u64) -> Vec<Bytes> {
-        let (mut position, end) = (from, end.min(self.len()));
-        let mut pieces = Vec::new();
-        while position < end {
-            let piece = self.piece(position, end);
+    fn pieces(&self, mut position: u64, end: u64) -> impl Iterator<Item = Bytes> {
+        std::iter::from_fn(move || {
+            let piece = (position < end).then(|| self.piece(position, end))?;
             position += piece.len() as u64;
-            pieces.push(piece);
-        }
-        pieces
+            Some(piece)
+        })
     }
 
     /// Reads up to `len` bytes from `position`. Returns fewer only at the end.
@@ -90,15 +87,13 @@ impl Rope {
         if position >= end {
             return Bytes::new();
         }
-        if position >= self.tail_at {
-            return self.piece(position, end);
-        }
-        let mut pieces = self.pieces(position, end);
-        if pieces.len() == 1 {
-            return pieces.remove(0);
+        let first = self.piece(position, end);
+        let next = position + first.len() as u64;
+        if next == end {
+            return first;
         }
         let mut all = BytesMut::with_capacity((end - position) as usize);
-        for piece in pieces {
+        for piece in std::iter::once(first).chain(self.pieces(next, end)) {
             all.extend_from_slice(&piece);
         }
         all.freeze()
@@ -111,7 +106,7 @@ impl Rope {
         while missing > 0 {
             let step = missing.min(ZEROS.len() as u64);
             self.seal();
-            self.push(Bytes::from_static(&ZEROS[..step as usize]));
+            self.push(Bytes::from_static(&ZEROS[..step as usize]).into());
             missing -= step;
         }
         if len >= self.tail_at {
@@ -121,7 +116,7 @@ impl Rope {
         self.tail.clear();
         while let Some((at, chunk)) = self.chunks.pop() {
             if at < len {
-                self.chunks.push((at, chunk.slice(..chunk.len().min((len - at) as usize))));
+                self.chunks.push((at, chunk.slice(0..chunk.len().min((len - at) as usize))));
                 break;
             }
         }
@@ -150,13 +145,13 @@ impl Rope {
         if end <= self.tail_at {
             let (first, last) = (self.chunk_at(position), self.chunk_at(end - 1));
             let ((start, before), (last_start, after)) = (&self.chunks[first], &self.chunks[last]);
-            let before = (*start, before.slice(..(position - start) as usize));
-            let after = (end, after.slice((end - last_start) as usize..));
-            let parts = [before, (position, bytes), after].into_iter().filter(|(_, part)| !part.is_empty());
+            let before = (*start, before.slice(0..(position - start) as usize));
+            let after = (end, after.slice((end - last_start) as usize..after.len()));
+            let parts = [before, (position, bytes.into()), after].into_iter().filter(|(_, part)| part.len() > 0);
             self.chunks.splice(first..=last, parts);
             return;
         }
-        let rest = self.pieces(end, self.len());
+        let rest = Vec::from_iter(self.pieces(end, self.len()));
         self.set_len(position);
         self.append(bytes);
         for piece in rest {

@@ -23,6 +23,10 @@ const PER_KNOWN_PARTITION: u128 = 1 << 10;
 const PER_POLLED_SECOND: u128 = 512;
 /// The connection over which one broker replicates from another.
 const PER_FETCHER: u128 = 24 << 10;
+/// The default of `segment.bytes`.
+const MAX_SEGMENT: u128 = 1 << 30;
+/// The bytes of generated values for one byte of memory.
+const COMPRESSION: u128 = 32;
 
 /// Whether the end of a run waits only briefly for sessions and for the cleanup.
 pub fn has_short_end(scenario: &Scenario) -> bool {
@@ -35,12 +39,15 @@ pub fn unmet_needs(scenario: &Scenario, max_memory: Bytes) -> Vec<String> {
     let mut traffic = Traffic::of(scenario);
     let mut unmet = Vec::new();
     let (mut memory, mut records, mut bytes, mut replicas) = (PER_RUN + traffic.operations * PER_OPERATION, 0, 0, 0);
+    let mut largest_log = 0;
     for topic in scenario.all_topics() {
         let (load, copies) = (*traffic.load(&topic.name), u128::from(topic.replication_factor));
         let partitions = u128::from(topic.partitions);
         let seconds = u128::from(scenario.run.duration.0.as_secs());
-        // The replicas share their bytes, apart from those that one of them copies after an outage.
-        memory += load.bytes * 3 / 2 + load.records * (PER_RECORD + load.readers * PER_READ);
+        // The disks compress the values, but an object store does not.
+        memory += if scenario.cluster.has_store() { load.bytes * 3 / 2 } else { load.bytes / COMPRESSION };
+        largest_log = largest_log.max(load.bytes / partitions.max(1));
+        memory += load.records * (PER_RECORD + load.readers * PER_READ);
         memory += load.clients * (PER_CLIENT + partitions * PER_KNOWN_PARTITION);
         memory += load.readers * partitions * seconds * PER_POLLED_SECOND;
         records += load.records;
@@ -56,6 +63,8 @@ pub fn unmet_needs(scenario: &Scenario, max_memory: Bytes) -> Vec<String> {
         let copies = checker_context::coordinators_topic(scenario, kind).replication_factor;
         replicas += u128::from(millis(scenario, key, 3)) * u128::from(copies);
     }
+    // The final checks read one segment at a time.
+    memory += largest_log.min(MAX_SEGMENT) * 3 / 2;
     let brokers = u128::from(scenario.cluster.brokers);
     memory += brokers * PER_BROKER + replicas * PER_REPLICA + replicas.min(brokers.pow(2)) * PER_FETCHER;
     if memory > max_memory.0.into() {
@@ -84,9 +93,9 @@ mod tests {
 
     #[test]
     fn the_suggested_limit_is_enough() {
-        let large = "rate = '1000/s', value-bytes = '900KB'";
-        assert!(unmet("", large, MAX_MEMORY).ends_with("--max-memory 76GiB"));
-        assert_eq!(unmet("", large, Bytes(76 << 30)), "");
+        let large = "rate = '5000/s', value-bytes = '900KB'";
+        assert!(unmet("", large, MAX_MEMORY).ends_with("--max-memory 10GiB"));
+        assert_eq!(unmet("", large, Bytes(10 << 30)), "");
         assert!(unmet("", "rate = '1000000/s', value-bytes = 16", MAX_MEMORY).contains("60000000 records"));
     }
 
