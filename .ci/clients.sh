@@ -15,7 +15,7 @@
 #   .ci/clients.sh --only security-cost the same for TLS and ACLs; BASELINE, an earlier build, adds plain listeners
 #   .ci/clients.sh --only serve-cost   a benchmark of `trial serve` beside `broker dev`; set BROKER and TRIAL likewise
 #   .ci/clients.sh --only guest-cost   a benchmark of `trial hunt` beside `trial hunt --real-time`
-#   .ci/clients.sh --only system-cost  a benchmark of the example shop; BASELINE, an earlier build, adds a hunt
+#   .ci/clients.sh --only system-cost  a benchmark of the example shop; BASELINE, an earlier build, adds three hunts
 #   .ci/clients.sh --only replay-cost  a benchmark of `trial pack` and `trial replay`; BASELINE adds an earlier build
 #
 # BROKER and TRIAL are the binaries to test; by default, they are built from this checkout. The clients are installed in

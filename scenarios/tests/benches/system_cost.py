@@ -1,22 +1,24 @@
-"""What a run of the shop costs, and how that grows with its records. BASELINE, an earlier build, adds a whole hunt."""
+"""What a run of the shop costs, and how that grows with its records. BASELINE, an earlier build, adds whole hunts."""
 
 import json
 import os
 import resource
+import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tables import print_table
-from trials import EXAMPLES, shop_path, trial
+from trials import EXAMPLES, PROGRAMS, shop_path, trial
 
 SHOP = ["--feed", "orders", "--system", str(EXAMPLES / "shop" / "shop.toml")]
+NODE = ["--copies", "orders:invoices", "--", "node", str(PROGRAMS / "kafkajs_billing.js")]
 
 
-def hunt_seconds(program: str, folder: Path) -> float:
-    """Returns the CPU time of a passing hunt of the shop, with that of all its processes."""
-    folder.mkdir()
-    command = [program, "--format", "json", "--progress", "none", "hunt", "--simulated", "--jobs", "1", *SHOP]
+def hunt_seconds(program: str, subject: list[str], folder: Path) -> float:
+    """Returns the CPU time of a passing hunt, with that of all its processes."""
+    folder.mkdir(parents=True)
+    command = [program, "--format", "json", "--progress", "none", "hunt", "--simulated", "--jobs", "1", *subject]
     with (folder / "hunt.json").open("w") as output:
         hunt = subprocess.Popen(command, cwd=folder, stdout=output, env={**os.environ, "PATH": shop_path()})
     _, status, usage = os.wait4(hunt.pid, 0)
@@ -40,7 +42,12 @@ def system_cost(folder: Path) -> None:
     print_table({"CPU-seconds for a run of the shop, with its setup": [seconds(3000), seconds(300)]}, "3,000 records | 300 records")
 
     if baseline := os.environ.get("BASELINE"):
-        # The hunts run side by side, so that other load slows both down alike.
-        with ThreadPoolExecutor() as pool:
-            hunts = pool.map(hunt_seconds, [os.environ["TRIAL"], baseline], [folder / "own", folder / "baseline"])
-        print_table({"CPU-seconds for a hunt of the shop": list(hunts)}, "TRIAL | BASELINE")
+        shutil.copytree(EXAMPLES / "spring", folder / "spring")
+        subprocess.run(["mvn", "-B", "-q", "package"], cwd=folder / "spring", check=True)
+        spring = ["--input", str(folder / "spring" / "orders.jsonl"), "--system", str(folder / "spring" / "orders.toml")]
+        for name, subject in {"the Spring Boot example": spring, "the shop": SHOP, "a KafkaJS service": NODE}.items():
+            # The hunts run side by side, so that other load slows both down alike.
+            with ThreadPoolExecutor() as pool:
+                folders = [folder / name / "own", folder / name / "baseline"]
+                hunts = pool.map(hunt_seconds, [os.environ["TRIAL"], baseline], [subject, subject], folders)
+            print_table({f"CPU-seconds for a hunt of {name}": list(hunts)}, "TRIAL | BASELINE")

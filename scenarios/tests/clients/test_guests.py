@@ -82,6 +82,23 @@ def test_each_seed_repeats_on_a_busy_machine(folder, client, seeds):
     assert_repeats(folder, *CLIENTS[client], seeds)
 
 
+@pytest.mark.parametrize(("client", "runs"), [
+    ("confluent-kafka", 4),
+    *(long(client, 8) for client in ("KafkaJS", "Java")),
+    *(rate(client, 50) for client in CLIENTS),
+])
+def test_a_run_from_snapshots_repeats_in_a_process_without_them(folder, tmp_path, client, runs):
+    promise, command = CLIENTS[client]
+    application = ["--restarts", 3, *COPIES, promise, "--", *command]
+    trial(folder, "explore", FAULTS, "--runs", runs, "--campaign", 1, "--jobs", 1, "--out", tmp_path, *application)
+    lines = map(json.loads, (tmp_path / "shard-0-of-1.jsonl").read_text().splitlines())
+    explored = [line["run"] for line in lines if "run" in line]
+    assert [found["verdict"] for found in explored] == ["pass"] * runs
+    for found in explored:
+        _, report, _ = trial(folder, "run", FAULTS, "--seed", found["seed"], "--no-files", *application)
+        assert report["fingerprint"] == found["fingerprint"], found["seed"]
+
+
 @pytest.mark.long
 def test_two_instances_of_kafka_streams_with_rocksdb_and_tls_repeat_on_a_busy_machine(folder):
     options = ["--instances", 2, "--tls", "--user", "billing:secret"]

@@ -2,6 +2,7 @@
 
 use crate::mounts::Mount;
 use crate::protocol;
+use crate::start_period::StartPeriod;
 use broker_env::{Completion, Connection};
 use std::ffi::OsString;
 use std::fmt;
@@ -73,6 +74,11 @@ pub trait Host: Send {
     /// A health check has ended, with the end of its output. `None` stands for its timeout. No check follows one that
     /// has passed.
     fn health_checked(&mut self, _end: Option<End>, _output: &[u8]) {}
+    /// Lets this start share its beginning with other runs; see the crate's documentation. No two starts on one host may
+    /// have the same period, because they would have the same random numbers.
+    fn shared_start(&mut self) -> Option<StartPeriod> {
+        None
+    }
     /// Called once for each start.
     fn inspector(&mut self) -> Option<Box<dyn Inspector>> {
         None

@@ -16,9 +16,12 @@
 //!
 //! [`freeze`] saves a single-process program to a file, and [`thaw`] resumes it with another host's files, addresses
 //! and seed. Apache Kafka nodes start from such an image of a warmed-up JVM. An image preserves memory, threads, open
-//! real files and the monotonic clock. Files that the program wrote are dropped, and unreadable memory becomes zeros.
-//! Resumed programs share unmodified pages, and `mremap` cannot grow saved memory. An image is valid for one build of
-//! the loader and one kind of CPU.
+//! real files and the monotonic clock. Files that the program wrote are dropped. Resumed programs share unmodified
+//! pages, and `mremap` cannot grow saved memory. An image is valid for one build of the loader and one kind of CPU.
+//!
+//! With [`Host::shared_start`], a guest runs without its host until it first connects, listens, syncs or uses a name
+//! that an earlier start has changed. That part is the same in each run, so this process keeps an image of its end, with
+//! all processes and files, and resumes later starts from it. A run is the same with and without that snapshot.
 //!
 //! # Testing
 //!
@@ -37,6 +40,7 @@ mod container;
 mod disk;
 mod errno;
 mod health;
+mod inputs;
 mod machine;
 mod mounts;
 mod network;
@@ -48,6 +52,9 @@ mod real_files;
 mod running;
 mod session;
 mod shared;
+mod shared_start;
+mod start;
+mod start_period;
 
 use sim_loader::protocol;
 
@@ -59,5 +66,6 @@ pub use mounts::{Mount, Storage};
 pub use process::image_key;
 pub use protocol::NOTES;
 pub use real_files::{FileStatus, LocalFiles, RealFiles, memory_file, path_of_open};
-pub use session::{freeze, probe, run, thaw};
 pub use shared::SharedVolumes;
+pub use start::{freeze, probe, run, thaw};
+pub use start_period::StartPeriod;

@@ -1,11 +1,10 @@
 //! The real process of a guest, and the link to it.
 
 use crate::api::Failure;
-use crate::protocol::{Question, Reply, Setup, ToGuest, ToWorld, Wire};
-use crate::real_files::{self, RealFiles};
+use crate::inputs::Inputs;
+use crate::protocol::{Question, Setup, ToGuest, ToWorld, Wire};
 use std::io::{self, Read, Write};
 use std::process::{Child, ChildStdin, ChildStdout};
-use std::sync::Arc;
 
 /// The loader splits a long turn, so only a damaged frame is longer.
 const MAX_FRAME_BYTES: usize = 64 << 20;
@@ -67,7 +66,9 @@ pub(crate) struct Process {
     /// `None` once the guest has been stopped.
     link: Option<Link>,
     buffer: Vec<u8>,
-    files: Arc<dyn RealFiles>,
+    pub(crate) inputs: Inputs,
+    /// Whether it has had its first turn.
+    has_begun: bool,
     /// The loader opens the image through this descriptor.
     _image: Option<std::fs::File>,
 }
@@ -83,18 +84,20 @@ fn if_open(link: &mut Option<Link>) -> io::Result<&mut Link> {
 
 impl Process {
     /// The loader loads an image that has bytes, and can save into an empty one.
-    pub(crate) fn start(image: Option<std::fs::File>, files: Arc<dyn RealFiles>) -> Result<Self, Failure> {
+    pub(crate) fn start(image: Option<std::fs::File>, inputs: Inputs) -> Result<Self, Failure> {
         let mut supervisor = real::start(image.as_ref()).map_err(|error| Failure::Machine(error.to_string()))?;
         let link = supervisor.stdin.take().zip(supervisor.stdout.take()).map(|(to_guest, from_guest)| Link {
             to_guest,
             from_guest: io::BufReader::with_capacity(1 << 16, from_guest),
         });
-        Ok(Process { supervisor, link, buffer: Vec::new(), files, _image: image })
+        Ok(Process { supervisor, link, buffer: Vec::new(), inputs, has_begun: false, _image: image })
     }
 
-    /// Sends the world's first turn, and returns that of the guest.
+    /// Sends the world's first turn, or gives a detached guest its host. Returns the guest's next turn.
     pub(crate) fn set_up(&mut self, setup: impl IntoIterator<Item = Setup>) -> Result<Vec<ToWorld>, String> {
-        self.receive(&mut setup.into_iter().fuse()).map_err(|error| self.cause_of_end(&error))
+        let is_detached = std::mem::replace(&mut self.has_begun, true);
+        let sent = if is_detached { self.send(&[ToGuest::Attach]) } else { Ok(()) };
+        sent.and_then(|()| self.receive(&mut setup.into_iter().fuse())).map_err(|error| self.cause_of_end(&error))
     }
 
     /// Gives the turn to the guest, and blocks the whole world until it is back. The error is why the guest has disappeared.
@@ -119,7 +122,7 @@ impl Process {
 
     /// Answers the guest's questions until its turn ends.
     fn receive(&mut self, setup: &mut dyn Iterator<Item = Setup>) -> io::Result<Vec<ToWorld>> {
-        let (mut turn, mut length, mut held) = (Vec::new(), [0; 4], None);
+        let (mut turn, mut length) = (Vec::new(), [0; 4]);
         while !matches!(turn.last(), Some(ToWorld::Report { .. })) {
             let from_guest = &mut if_open(&mut self.link)?.from_guest;
             from_guest.read_exact(&mut length)?;
@@ -141,10 +144,10 @@ impl Process {
                         message.put(frame);
                     }
                 })?,
-                Some(ToWorld::Ask { question }) => match real_files::reply(&*self.files, question, &mut held) {
-                    Ok(replies) => self.send(&replies)?,
-                    Err(error) => self.send(&[Reply::Failed { errno: crate::errno::of_real_file(&error) }])?,
-                },
+                Some(ToWorld::Ask { question }) => {
+                    let replies = self.inputs.answer(question);
+                    self.send(&replies)?;
+                }
                 other => turn.extend(other),
             }
         }

@@ -120,6 +120,6 @@ pub(crate) fn reply(files: &dyn RealFiles, question: Question, held: &mut Option
         Question::Content { path } => {
             vec![Reply::Content { place: bytes(path_of_open(held.insert(files.content(&path_from(path))?))) }]
         }
-        Question::Setup => Vec::new(),
+        Question::Setup | Question::Unchanged { .. } => Vec::new(),
     })
 }

@@ -27,8 +27,10 @@ pub(crate) fn booted(env: &SharedEnv) -> u64 {
 }
 
 /// What the former start on this host has left. The note begins with its time of boot.
-fn inherited(env: &SharedEnv) -> Vec<Setup> {
-    let note = env.machine().map(|machine| machine.swap_note(Default::default())).unwrap_or_default();
+pub(crate) fn inherited(env: &SharedEnv) -> Vec<Setup> {
+    let Some(machine) = env.machine() else { return Vec::new() };
+    let note = machine.swap_note(Default::default());
+    machine.swap_note(note.clone());
     let mut rest = &note[..];
     let has_kept_power = u64::take(&mut rest) == Some(booted(env));
     let survives =
@@ -52,6 +54,7 @@ impl Running {
         let of_volumes = shared.iter().flat_map(View::catch_up);
         let of_volumes = of_volumes.map(|(change, is_of_this_host)| Setup::Shared { change, is_of_this_host });
         let of_host = files.take_contents().chain(inherited(env));
+        env.machine().into_iter().for_each(|machine| drop(machine.swap_note(Default::default())));
         let turn = process.set_up(setup.into_iter().chain(of_host).chain(of_volumes))?;
         let mut state = State { env: env.clone(), process, files, shared, has_ended: false };
         state.secure(&turn);

@@ -1,24 +1,22 @@
-//! One start of a guest: the turns between it and its world.
+//! The turns between a guest and its world.
 
 use crate::api::{Delays, End, Failure, Host, Inspector, Limit, Notice, Program, Visit};
+use crate::container::HealthCheck;
 use crate::disk::Files;
 use crate::errno::ENOSPC;
 use crate::health::Health;
 use crate::network::Sockets;
-use crate::process::Process;
-use crate::protocol::{self, Bound, DiskWork, Ending, Setup, SharedChange, ToGuest, ToWorld};
-use crate::running::{Running, booted};
+use crate::paths;
+use crate::protocol::{self, Bound, DiskWork, Ending, SharedChange, ToGuest, ToWorld};
+use crate::running::Running;
 use crate::shared::View;
-use crate::{machine, paths};
+use crate::shared_start::SharedStart;
 use broker_env::{Completion, KeepAlive, SharedEnv, TcpTimeouts};
 use broker_types::MonoTime;
 use broker_types::lean::LeanSet;
-use rand_core::Rng;
-use std::fs::File;
 use std::future::poll_fn;
 use std::io::ErrorKind;
 use std::net::SocketAddrV4;
-use std::path::Path;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -76,11 +74,11 @@ fn end_of(ending: Ending, program: &Program) -> End {
     })
 }
 
-fn wall_offset(env: &SharedEnv) -> u64 {
+pub(crate) fn wall_offset(env: &SharedEnv) -> u64 {
     (env.wall().0 as u64).wrapping_mul(1_000_000).wrapping_sub(env.mono().0)
 }
 
-struct Session<'a> {
+pub(crate) struct Session<'a> {
     env: SharedEnv,
     host: &'a mut dyn Host,
     program: &'a Program,
@@ -100,12 +98,45 @@ struct Session<'a> {
     /// The notices that come from this side.
     notices: LeanSet<Notice>,
     /// The output after which it is frozen.
-    last_words: Option<&'a str>,
+    pub(crate) last_words: Option<&'a str>,
 }
 
-impl Session<'_> {
+impl<'a> Session<'a> {
+    pub(crate) fn new(
+        env: SharedEnv,
+        program: &'a Program,
+        host: &'a mut dyn Host,
+        (files, shared): (Files, Option<View>),
+        inspector: Option<Box<dyn Inspector>>,
+        health_check: Option<HealthCheck>,
+    ) -> Self {
+        Session {
+            health: Health::new(health_check, env.mono()),
+            env,
+            host,
+            program,
+            inspector,
+            sockets: Sockets::default(),
+            files,
+            shared,
+            answer: None,
+            delays: Delays::default(),
+            news: Vec::new(),
+            hash: 0,
+            is_digested: true,
+            notices: LeanSet::new(),
+            last_words: None,
+        }
+    }
+
     fn absorb(&mut self, channel: u64, data: &[u8]) {
         (self.hash, self.is_digested) = (xxh3_64_with_seed(data, self.hash ^ channel), false);
+    }
+
+    fn absorb_work(&mut self, work: &DiskWork) {
+        if let DiskWork::Write { inode, data, .. } = work {
+            self.absorb(u64::from(*inode) << 32, data);
+        }
     }
 
     fn notice(&mut self, notice: Notice) {
@@ -171,9 +202,7 @@ impl Session<'_> {
             }
             ToWorld::Agent { data } => self.host.agent_reported(&data),
             ToWorld::Disk { work } => {
-                if let DiskWork::Write { inode, data, .. } = &work {
-                    self.absorb(u64::from(*inode) << 32, data);
-                }
+                self.absorb_work(&work);
                 self.answer = Some(self.files.execute(work).await);
                 if matches!(self.answer, Some(ToGuest::Done { errno: ENOSPC, .. })) {
                     self.host.lacked_space();
@@ -199,6 +228,7 @@ impl Session<'_> {
             ToWorld::Report { .. }
             | ToWorld::Keep { .. }
             | ToWorld::Shared { .. }
+            | ToWorld::Saved
             | ToWorld::Ask { .. }
             | ToWorld::Call { .. } => {}
         }
@@ -268,133 +298,63 @@ impl Session<'_> {
         });
         self.env.until(self.env.mono() + LINGER, sent).await;
     }
-}
 
-async fn simulate(
-    env: SharedEnv,
-    program: &Program,
-    host: &mut dyn Host,
-    (image, last_words): (Option<(&Path, std::io::Result<File>)>, Option<&str>),
-) -> Result<End, Failure> {
-    let image =
-        image.map(|(path, file)| file.map_err(|error| Failure::Machine(format!("{}: {error}", path.display()))));
-    #[cfg(has_guests)]
-    crate::one_core::stay();
-    let process = Process::start(image.transpose()?, host.real_files())?;
-    let container = host.container();
-    let mut setup = machine::describe(program, container.as_ref());
-    let inspector = host.inspector();
-    setup.extend(inspector.iter().filter(|inspector| inspector.wants_calls()).map(|_| Setup::ReportsCalls));
-
-    let disk_failure = |error: std::io::Error| Failure::Disk(error.to_string());
-    let mut files = Files::open(&env, &program.disk_folders, &mut setup).await.map_err(disk_failure)?;
-    if let Some(volumes) = container.as_ref().and_then(|container| container.keeps_only.as_ref()) {
-        setup.push(files.replace_container(volumes).await.map_err(disk_failure)?);
-    }
-    let (seed, (name, address), mut offset) = (env.entropy("guest").next_u64(), &program.host, wall_offset(&env));
-    setup.insert(
-        0,
-        Setup::Machine {
-            seed,
-            name: name.clone().into(),
-            address: address.to_bits(),
-            booted: booted(&env),
-            now: env.mono().0,
-            wall_offset: offset,
-        },
-    );
-    let shared = host.shared_volumes().join(name, &program.mounts, container.is_some());
-    let (guest, mut turn) =
-        Running::start(&env, process, files.open.clone(), shared.clone(), setup).map_err(Failure::Machine)?;
-
-    let mut session = Session {
-        shared,
-        env: env.clone(),
-        host,
-        program,
-        inspector,
-        health: Health::new(container.and_then(|container| container.health_check), env.mono()),
-        sockets: Sockets::default(),
-        files,
-        answer: None,
-        delays: Delays::default(),
-        news: Vec::new(),
-        hash: 0,
-        is_digested: true,
-        notices: LeanSet::new(),
-        last_words,
-    };
-    loop {
-        session.report_calls(&mut turn);
-        let Some(&ToWorld::Report { now, wake_at, .. }) = turn.last() else {
-            return Err(Failure::Lost("its turn has no end".into()));
-        };
-        let end = turn
-            .iter()
-            .find_map(|message| if let ToWorld::End { ending } = message { Some(ending.clone()) } else { None });
-        // What the guest did takes effect when the world has caught up with its clock.
-        if now > env.mono().0 && turn.len() > 1 {
-            env.timer(MonoTime(now)).await;
+    /// Applies a turn when the world has caught up with the guest's clock. Returns how the guest has ended, if it has.
+    async fn take_turn(&mut self, mut turn: Vec<ToWorld>) -> Option<Ending> {
+        self.report_calls(&mut turn);
+        if let [_, .., ToWorld::Report { now, .. }] = turn[..]
+            && now > self.env.mono().0
+        {
+            self.env.timer(MonoTime(now)).await;
         }
+        let mut end = None;
         for message in turn {
-            session.apply(message).await;
+            if let ToWorld::End { ending } = &message {
+                end = Some(ending.clone());
+            }
+            self.apply(message).await;
         }
-        if let Some(ending) = end {
-            session.drain().await;
-            return Ok(end_of(ending, program));
-        }
+        end
+    }
 
-        let mut news = session.next_turn(MonoTime(wake_at.clamp(now, u64::MAX / 4))).await;
-        if news.is_empty() && wake_at > now && !session.has_shared_news() {
-            session.host.woke_up();
+    /// Repeats what a detached guest has done. Its files are on the disk already.
+    pub(crate) async fn repeat(&mut self, start: &SharedStart) {
+        start.disk_work().iter().for_each(|work| self.absorb_work(work));
+        let begun = self.env.mono();
+        for turn in start.turns(begun.0) {
+            self.take_turn(turn).await;
         }
-        if wall_offset(&env).abs_diff(offset) > WALL_STEP {
-            offset = wall_offset(&env);
-        }
-        news.push(ToGuest::Step { now: env.mono().0, wall_offset: offset });
-        turn = guest.exchange(news).map_err(Failure::Lost)?;
-        if session.shared.as_ref().is_some_and(View::is_full) {
-            return Err(Failure::Limit(Limit::FileBytes));
+        self.env.timer(begun + start.duration()).await;
+    }
+
+    /// Takes turns with the guest until it ends. `offset` is the distance between its clocks.
+    pub(crate) async fn follow(
+        &mut self,
+        guest: Running,
+        mut turn: Vec<ToWorld>,
+        mut offset: u64,
+    ) -> Result<End, Failure> {
+        loop {
+            let Some(&ToWorld::Report { now, wake_at, .. }) = turn.last() else {
+                return Err(Failure::Lost("its turn has no end".into()));
+            };
+            if let Some(ending) = self.take_turn(turn).await {
+                self.drain().await;
+                return Ok(end_of(ending, self.program));
+            }
+
+            let mut news = self.next_turn(MonoTime(wake_at.clamp(now, u64::MAX / 4))).await;
+            if news.is_empty() && wake_at > now && !self.has_shared_news() {
+                self.host.woke_up();
+            }
+            if wall_offset(&self.env).abs_diff(offset) > WALL_STEP {
+                offset = wall_offset(&self.env);
+            }
+            news.push(ToGuest::Step { now: self.env.mono().0, wall_offset: offset });
+            turn = guest.exchange(news).map_err(Failure::Lost)?;
+            if self.shared.as_ref().is_some_and(View::is_full) {
+                return Err(Failure::Limit(Limit::FileBytes));
+            }
         }
     }
-}
-
-/// Runs a program on the host of `env` until it ends. Dropping the future kills it, so a crash of the host does.
-///
-/// What it writes to files is kept on the disk of `env`, and is there again at its next start.
-pub async fn run(env: SharedEnv, program: &Program, host: &mut dyn Host) -> End {
-    simulate(env, program, host, (None, None)).await.unwrap_or_else(End::Failed)
-}
-
-/// Runs a program until one of its writes to its output starts with `last_words`, and then saves its one process to the file `image`.
-///
-/// The program should have closed its connections and its own files, and then wait for a file that [`thaw`] gives it.
-pub async fn freeze(env: SharedEnv, program: &Program, host: &mut dyn Host, image: &Path, last_words: &str) -> End {
-    let image = Some((image, File::create(image)));
-    simulate(env, program, host, (image, Some(last_words))).await.unwrap_or_else(End::Failed)
-}
-
-/// Like [`run`], but continues the process in `image`, with the host, the files and the seed of this start. The command and the
-/// variables stay those of the image. [`image_key`](crate::image_key) must be what it was at [`freeze`].
-pub async fn thaw(env: SharedEnv, program: &Program, host: &mut dyn Host, image: &Path) -> End {
-    simulate(env, program, host, (Some((image, File::open(image).and_then(not_empty))), None))
-        .await
-        .unwrap_or_else(End::Failed)
-}
-
-/// The loader would take an empty image for one that is to be written.
-fn not_empty(image: File) -> std::io::Result<File> {
-    if image.metadata()?.len() == 0 { Err(std::io::Error::other("the image is empty")) } else { Ok(image) }
-}
-
-/// Checks that this machine can run guests.
-///
-/// # Errors
-/// [`Failure::Machine`] with the cause.
-pub fn probe() -> Result<(), Failure> {
-    // The loader sets all its traps before it finds that there is no command.
-    Process::start(None, std::sync::Arc::new(crate::LocalFiles))?
-        .set_up([Setup::WorkingFolder { path: "/".into() }])
-        .map(drop)
-        .map_err(Failure::Machine)
 }

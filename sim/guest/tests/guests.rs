@@ -10,5 +10,6 @@ mod guests {
     mod like_linux;
     mod mounts;
     mod repeating;
+    mod shared_starts;
     mod survivors;
 }

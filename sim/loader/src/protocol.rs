@@ -140,6 +140,8 @@ messages! {
         16 Mount { path: Vec<u8>, storage: Storage, is_read_only: bool, is_executable: bool },
         /// See [`ToGuest::Shared`].
         17 Shared { change: SharedChange, is_of_this_host: bool },
+        /// The guest starts without the files of earlier starts, until [`ToGuest::Attach`]. Its own inodes follow this one.
+        18 Detached { last_inode: u32 },
     }
 }
 
@@ -182,8 +184,10 @@ messages! {
         7 Signal { signal: u8 },
         /// The answer to [`ToWorld::Sync`].
         8 Synced { thread: u32, errno: u8 },
-        /// Save the image as soon as there is only one process.
+        /// Save the image as soon as there is only one process, and end.
         9 Freeze,
+        /// Save all processes of a detached guest, and repeat the last report. This is the only message of its turn.
+        10 Snapshot,
         /// The change of another guest, or of an earlier start on this host.
         11 Shared { change: SharedChange, is_of_this_host: bool },
         /// The answer to [`ToWorld::Disk`]. A write that has failed can have stored some `bytes`.
@@ -201,6 +205,8 @@ messages! {
         18 SignalHandlers { signal: u8 },
         /// Runs a command beside the guest's processes. Zeros separate its arguments.
         19 Visitor { number: u32, arguments: Vec<u8> },
+        /// A detached guest gets its host, by further messages of [`Setup`].
+        20 Attach,
     }
 }
 
@@ -250,6 +256,8 @@ messages! {
         27 Call { now: u64, text: Vec<u8> },
         28 VisitorOutput { number: u32, data: Vec<u8> },
         29 VisitorEnded { number: u32, ending: Ending },
+        /// [`ToGuest::Snapshot`] has succeeded.
+        30 Saved,
     }
 }
 
@@ -260,6 +268,8 @@ messages! {
         1 Status { path: Vec<u8> },
         2 Names { path: Vec<u8> },
         3 Content { path: Vec<u8> },
+        /// A detached guest is about to use a name, or to list it. The reply is `Failed` if the host has changed that.
+        4 Unchanged { path: Vec<u8>, lists: bool },
     }
 }
 

@@ -15,7 +15,7 @@ use scenarios_runner::history::moment;
 use scenarios_runner::node_names::node_name;
 use scenarios_runner::workloads::Scene;
 use sim::{DiskFault, Fault, HostId, World};
-use sim_guest::{Delays, End, Failure, Limit, Notice, Program, SharedVolumes};
+use sim_guest::{Delays, End, Failure, Limit, Notice, Program, SharedVolumes, StartPeriod};
 use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
@@ -95,6 +95,8 @@ pub(super) struct Process {
     pub(super) volumes: SharedVolumes,
     /// Whether the process starts in a new container, which keeps only the volumes of the previous container.
     pub(super) is_new: bool,
+    /// Set if the process shares the beginning of its start with other runs.
+    pub(super) shared_start: Option<StartPeriod>,
     /// Whether the process can use the addresses on its loopback interface that the cluster advertises. In Compose,
     /// `localhost:9092` is no broker, so a container knows such an address only after it has reached a broker by name.
     pub(super) knows_cluster: bool,
@@ -205,6 +207,10 @@ impl sim_guest::Host for Process {
 
     fn container(&mut self) -> Option<sim_guest::Container> {
         Some(self.directory.members[self.instance].container.as_ref()?.start(self.is_new))
+    }
+
+    fn shared_start(&mut self) -> Option<StartPeriod> {
+        self.shared_start
     }
 
     fn health_checked(&mut self, end: Option<End>, output: &[u8]) {

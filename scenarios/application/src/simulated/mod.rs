@@ -40,15 +40,19 @@ use bytes::Bytes;
 use host_names::Directory;
 use instance::{Process, SIGKILL, Signals};
 use network::socket::{Dial, Socket};
+use rand_core::Rng;
 use setup::Prepared;
 use sim::{HostId, SimTime};
-use sim_guest::{End, Failure, Program, SharedVolumes};
+use sim_guest::{End, Failure, Program, SharedVolumes, StartPeriod};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Waker};
 
 /// The port of the first broker on each instance's loopback interface.
 pub(crate) const FIRST_PORT: u16 = 9092;
+
+/// In one of this many runs, all processes start from nothing, with the run's own random numbers and thread schedules.
+const UNSHARED_ONE_IN: u64 = 8;
 
 /// Something that the bridge has to follow. Connections have a number.
 pub(super) enum Arrival {
@@ -111,7 +115,8 @@ struct Instance {
     program: Program,
     /// The files of its container.
     root: Option<Arc<scenarios_host::images::Root>>,
-    has_started: bool,
+    /// The period of its last start.
+    last_start: Option<StartPeriod>,
     /// Whether the next process of the instance starts in a new container.
     is_replaced: bool,
     /// Of its process, while it has one.
@@ -129,6 +134,7 @@ pub(super) struct Guests {
     last_id: u64,
     machine: scenarios_host::machine::Machine,
     volumes: SharedVolumes,
+    shares_starts: bool,
 }
 
 impl Guests {
@@ -162,7 +168,7 @@ impl Guests {
             let program = environment::program(application, (&directory, index), ports, listener);
             let agent = Vec::from_iter(application.has_agent.then_some(AGENT));
             let root = members[index].root(&application.machine, &agent).map_err(|why| (index, why))?;
-            Ok(Instance { host, program, root, has_started: false, is_replaced: false, signals: None, kill_at: None })
+            Ok(Instance { host, program, root, last_start: None, is_replaced: false, signals: None, kill_at: None })
         });
         Ok(Guests {
             instances: instances.collect::<Result<_, _>>()?,
@@ -173,6 +179,7 @@ impl Guests {
             last_id: 0,
             machine: application.machine.clone(),
             volumes: SharedVolumes::default(),
+            shares_starts: !around.world.entropy("shared starts").next_u64().is_multiple_of(UNSHARED_ONE_IN),
         })
     }
 
@@ -222,10 +229,7 @@ impl Guests {
         let (world, instance) = (&around.world, &mut self.instances[index]);
         match order {
             Order::Start => {
-                arrivals.push(Arrival::Started {
-                    instance: index,
-                    is_first: !std::mem::replace(&mut instance.has_started, true),
-                });
+                arrivals.push(Arrival::Started { instance: index, is_first: instance.last_start.is_none() });
                 self.start(around, index);
             }
             Order::Pause => drop(world.pause(instance.host)),
@@ -266,15 +270,21 @@ impl Guests {
         }
 
         let world = &around.world;
-        let Instance { host, program, root, is_replaced, signals, .. } = &mut self.instances[index];
+        let Instance { host, program, root, is_replaced, signals, last_start, .. } = &mut self.instances[index];
         world.start(*host);
         // The last process may have ended just before a pause.
         world.resume(*host);
+        let env = world.env(*host).expect("just started");
+        let period = StartPeriod::at(env.wall());
+        let is_first_of_period = last_start.replace(period) < Some(period);
+        // The check gets other files in each run.
+        let is_shared = self.shares_starts && is_first_of_period && self.directory.members[index].role != Role::Check;
         let process = Process {
             instance: index,
             world: world.clone(),
             host: *host,
-            env: world.env(*host).expect("just started"),
+            env,
+            shared_start: is_shared.then_some(period),
             brokers: around
                 .scene
                 .shared

@@ -1,7 +1,7 @@
 //! Puts the files of several guests on one disk, so that another guest can look at all of them.
 
-use super::changes;
 use super::journal::{self, FOLDER, JOURNAL};
+use super::{FIRST_VOLATILE, changes};
 use crate::protocol::{Change, Wire};
 use bytes::Bytes;
 
@@ -9,8 +9,6 @@ use bytes::Bytes;
 pub type DiskContent = Vec<(String, Bytes)>;
 
 const SYMBOLIC_LINK: u32 = 0o120_777;
-/// From here on, inodes are not on the disk.
-const FIRST_VOLATILE: u32 = 1 << 31;
 
 /// The disk of one guest, and where another guest sees it.
 pub struct GuestDisk {

@@ -1,11 +1,13 @@
 //! Keeps a guest's own files on its host's disk, so that the disk decides what a crash or a power loss leaves.
 
+mod changed_names;
 mod folders;
 mod joining;
 mod journal;
 mod listing;
 mod open_files;
 
+pub(crate) use changed_names::ChangedNames;
 pub use joining::{DiskContent, GuestDisk, join_guests};
 pub use listing::written_files;
 pub(crate) use open_files::OpenFiles;
@@ -19,6 +21,9 @@ use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::task::Context;
+
+/// From here on, inodes are not on the disk.
+const FIRST_VOLATILE: u32 = 1 << 31;
 
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 

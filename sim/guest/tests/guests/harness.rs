@@ -2,7 +2,7 @@
 
 use broker_env::{Completion, Connection, SharedEnv};
 use sim::{HostId, World};
-use sim_guest::{Container, End, Host, Notice, Program, SharedVolumes};
+use sim_guest::{Container, End, Host, Notice, Program, SharedVolumes, StartPeriod};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -65,13 +65,25 @@ struct Witness {
     signal: Option<(broker_env::Timer, u8)>,
     container: Option<Container>,
     volumes: SharedVolumes,
+    shares_start: bool,
 }
 
 /// A host without neighbors, and what it sees.
-pub fn witness(env: &SharedEnv) -> (impl Host + use<>, Arc<Mutex<Seen>>) {
+pub fn witness(env: &SharedEnv, shares_start: bool) -> (impl Host + use<>, Arc<Mutex<Seen>>) {
     let seen = Arc::<Mutex<Seen>>::default();
     let volumes = SharedVolumes::default();
-    (Witness { env: env.clone(), names: Vec::new(), seen: seen.clone(), signal: None, container: None, volumes }, seen)
+    (
+        Witness {
+            env: env.clone(),
+            names: Vec::new(),
+            seen: seen.clone(),
+            signal: None,
+            container: None,
+            volumes,
+            shares_start,
+        },
+        seen,
+    )
 }
 
 impl Host for Witness {
@@ -89,6 +101,10 @@ impl Host for Witness {
 
     fn container(&mut self) -> Option<Container> {
         self.container.take()
+    }
+
+    fn shared_start(&mut self) -> Option<StartPeriod> {
+        self.shares_start.then(|| StartPeriod::at(self.env.wall()))
     }
 
     fn shared_volumes(&mut self) -> SharedVolumes {
@@ -157,8 +173,15 @@ impl Guest {
             let volumes = volumes.clone();
             Box::pin(async move {
                 let signal = signal.map(|signal| (env.timer(env.mono() + Duration::from_secs(60)), signal));
-                let mut witness =
-                    Witness { env: env.clone(), names: program.names.clone(), seen, signal, container, volumes };
+                let mut witness = Witness {
+                    env: env.clone(),
+                    names: program.names.clone(),
+                    seen,
+                    signal,
+                    container,
+                    volumes,
+                    shares_start: false,
+                };
                 let end = sim_guest::run(env, &program, &mut witness).await;
                 witness.seen.lock().unwrap().end = Some(end);
             })

@@ -11,7 +11,7 @@ fn start(seed: u64, program: &Program, image: &Path, is_frozen: bool) -> Seen {
         let host = world.add_node("guest", Arc::new(|_, _| Box::pin(std::future::pending())));
         world.start(host);
         let env = world.env(host).unwrap();
-        let (mut witness, seen) = witness(&env);
+        let (mut witness, seen) = witness(&env, false);
         let end = match is_frozen {
             true => sim_guest::thaw(env, &program, &mut witness, &image).await,
             false => sim_guest::freeze(env, &program, &mut witness, &image, "ready").await,

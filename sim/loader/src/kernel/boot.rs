@@ -28,7 +28,11 @@ impl Kernel {
         self.tree.contents.create_store();
         self.tree.give_system_files();
 
-        let mut command = Command { credentials: Credentials::of_guest(), ..Command::default() };
+        self.take_setup(Command { credentials: Credentials::of_guest(), ..Command::default() }, keeps_clock)
+    }
+
+    /// Applies the world's messages of [`Setup`], and adds those about the command to `command`.
+    pub(crate) fn take_setup(&mut self, mut command: Command, keeps_clock: bool) -> Command {
         let parts = core::iter::repeat_with(|| questions::ask(Question::Setup));
         for message in parts.take_while(|part| !part.is_empty()).flatten() {
             match message {
@@ -40,6 +44,9 @@ impl Kernel {
                 Setup::Argument { text } => command.arguments.push(text),
                 Setup::Variable { text } => command.variables.push(text),
                 Setup::WorkingFolder { path } => command.folder = path,
+                Setup::Detached { last_inode } => {
+                    (self.detached, self.tree.last_stored) = (Some(Default::default()), last_inode)
+                }
                 Setup::ReportsCalls => self.link.reports_calls = true,
                 Setup::Container { user, group, groups, is_init, has_input } => {
                     let groups = groups.as_chunks().0.iter().copied().map(u32::from_le_bytes).collect();
@@ -71,7 +78,8 @@ impl Kernel {
 
         self.last_id = self.last_id.max(FIRST_PROCESS);
         self.add_process(self.first_process(), context);
-        if let Err(Some(cause)) = self.start_command(&arguments) {
+        if let Err(cause) = self.start_command(&arguments) {
+            let cause = cause.unwrap_or_else(|| "it is on the host's disk".into());
             self.last_turn(Ending::CannotStart { cause: cause.into_bytes() });
         }
     }

@@ -8,6 +8,7 @@ mod boot;
 mod by_id;
 mod calls;
 mod descriptors;
+mod detached;
 mod ending;
 mod files;
 mod identity;
@@ -71,6 +72,8 @@ pub(crate) struct Kernel {
     visitors: BTreeMap<Id, tasks::visitors::Visitor>,
     /// What its first process was started with. Visitors get the same.
     command: boot::Command,
+    /// Set while the guest runs without its host.
+    detached: Option<detached::Detached>,
     /// Of all its random streams.
     seed: u64,
     host_name: Vec<u8>,
@@ -97,6 +100,10 @@ impl Kernel {
         when(!self.command.is_init, INIT)
     }
 
+    fn has_ended(&self, process: Id) -> bool {
+        self.processes.get(&process).is_none_or(|process| process.status.is_some())
+    }
+
     fn process(&mut self) -> &mut Process {
         self.processes.get_mut(&self.process_id()).expect("a thread has no process")
     }
@@ -116,12 +123,15 @@ impl System for Kernel {
         &mut self.thread().context
     }
 
-    fn frozen(&mut self, result: Answer<()>) -> ! {
-        self.last_turn(Ending::Frozen { errno: result.map_or_else(|Errno(errno)| errno, |()| 0) })
+    fn saved(&mut self, result: Answer<()>) {
+        if self.detached.is_none() {
+            self.last_turn(Ending::Frozen { errno: result.map_or_else(|Errno(errno)| errno, |()| 0) });
+        }
+        self.advance_snapshot(result.is_ok());
     }
 
     fn thawed(&mut self) {
-        self.move_in();
+        if self.detached.is_some() { self.restore_snapshot() } else { self.move_in() }
     }
 
     fn may_spin(&mut self) -> bool {
@@ -155,18 +165,22 @@ impl System for Kernel {
             if self.ending.is_some() {
                 return Next::Pass { to: number_of(self.go_on_ending(real)), has_ended: false };
             }
+            match self.next_to_save() {
+                Some(due) if due == real => return Next::Save { is_exact: true },
+                Some(due) => return Next::Pass { to: number_of(due), has_ended: self.has_ended(real) },
+                None => {}
+            }
             if self.current == 0 {
                 self.pick();
             }
             if self.link.is_freezing && self.processes.len() == 1 {
-                return Next::Freeze;
+                return Next::Save { is_exact: false };
             }
 
             let process = self.process();
             let (owner, is_stale) = (process.memory_of, process.space.has_stale_mappings);
             if owner != real {
-                let has_ended = self.processes.get(&real).is_none_or(|process| process.status.is_some());
-                return Next::Pass { to: number_of(owner), has_ended };
+                return Next::Pass { to: number_of(owner), has_ended: self.has_ended(real) };
             }
             if is_stale {
                 self.refresh_mappings();

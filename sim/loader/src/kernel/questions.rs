@@ -47,6 +47,11 @@ pub(crate) fn list(path: &[u8]) -> Answer<impl Iterator<Item = (Vec<u8>, u32)>> 
     Ok(replies(Question::Names { path: path.to_vec() })?.into_iter().filter_map(name_of))
 }
 
+/// Whether no earlier start has changed a name. With `lists`, the names below it count too.
+pub(crate) fn is_unchanged(path: &[u8], lists: bool) -> bool {
+    replies(Question::Unchanged { path: path.to_vec(), lists }).is_ok()
+}
+
 /// Returns a real descriptor.
 pub(crate) fn open(path: &[u8]) -> Answer {
     match replies(Question::Content { path: path.to_vec() })?.pop() {

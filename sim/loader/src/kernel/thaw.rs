@@ -11,22 +11,27 @@ impl Kernel {
         self.threads.values_mut().for_each(|thread| thread.unconfirmed = 0);
         self.wake_where(|wait| matches!(wait, Wait::Sync | Wait::Disk));
 
-        let mut missing = None;
         for object in self.objects.all_mut() {
-            let Kind::File(open) = &mut object.kind else { continue };
-            match &mut open.source {
-                Source::Own(_) => object.kind = Kind::Device(Device::Null),
-                Source::Real { file, .. } => match questions::open(&open.path) {
-                    Ok(real) => *file = real,
-                    Err(_) => missing = Some(format!("its image needs {:?}", String::from_utf8_lossy(&open.path))),
-                },
+            if let Kind::File(File { source: Source::Own(_), .. }) = object.kind {
+                object.kind = Kind::Device(Device::Null);
             }
         }
+        self.reopen_real_files();
 
         self.command.folder = self.furnish(true).folder;
         self.process().folder = self.command.folder.clone();
-        if let Some(cause) = missing {
-            self.last_turn(Ending::CannotStart { cause: cause.into_bytes() });
+    }
+
+    /// An image has no real descriptors.
+    pub(crate) fn reopen_real_files(&mut self) {
+        let missing = self.objects.all_mut().find_map(|object| {
+            let Kind::File(File { source: Source::Real { file, .. }, path, .. }) = &mut object.kind else {
+                return None;
+            };
+            questions::open(path).map(|real| *file = real).is_err().then(|| String::from_utf8_lossy(path).into_owned())
+        });
+        if let Some(path) = missing {
+            self.last_turn(Ending::CannotStart { cause: format!("its image needs {path:?}").into_bytes() });
         }
     }
 }

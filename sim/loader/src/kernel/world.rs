@@ -172,6 +172,8 @@ impl Kernel {
                     self.wake_all(&Wait::Orders);
                 }
                 ToGuest::Freeze => self.link.is_freezing = true,
+                ToGuest::Snapshot => self.begin_snapshot(),
+                ToGuest::Attach => self.attach_to_host(),
                 ToGuest::Signal { signal } if self.command.is_container => self.signal_first(signal.into()),
                 ToGuest::Signal { signal } => self.signal_all(signal.into()),
                 ToGuest::SignalHandlers { signal } => self.signal_handlers(signal.into()),

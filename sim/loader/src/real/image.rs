@@ -1,12 +1,13 @@
-//! Saves the memory of a guest and of its kernel to a file, and loads it into another process at the same addresses.
+//! Saves the memory of a guest and of its kernel to a file, and loads it into other processes at the same addresses.
 //!
 //! The loader's only argument is the path of the file. Only the loader that has written an image, on the same kind of
 //! CPU, can load the image.
 
 use super::calls::{self, plain, raw};
+use super::real_mappings::{self, RealMapping};
 use super::{SHARED, heap, memory};
 use crate::abi::*;
-use alloc::vec::Vec;
+use core::ops::Range;
 
 const IMAGE: u64 = 3;
 /// Longer data is mapped, so that guests share it until they change it. Each such range is one more mapping for Linux.
@@ -19,8 +20,16 @@ const DATA: u64 = 1;
 const PROTECT: u64 = 2;
 /// A shared mapping of a real file.
 const FILE: u64 = 3;
-/// The address is that of the system.
+/// Ends the records of a process.
 const END: u64 = 4;
+/// Begins the records of a process. The address is that of the system, and the length is the number of the process.
+const PROCESS: u64 = 5;
+/// Like `DATA`, but never mapped.
+const COPY: u64 = 6;
+/// A private mapping of a real file.
+const PRIVATE_FILE: u64 = 7;
+/// The protection is an advice of `madvise`.
+const ADVISE: u64 = 8;
 
 /// Gives the image its descriptor. An empty image is opened for writing, and any other image for reading.
 ///
@@ -67,9 +76,9 @@ fn seek_next_page() -> Answer {
     plain(__NR_lseek, [IMAGE, plain(__NR_lseek, [IMAGE, 0, SEEK_CUR.into()])?.next_multiple_of(PAGE), 0])
 }
 
-fn load_data(start: u64, length: u64) -> Answer<()> {
+fn load_data(kind: u64, start: u64, length: u64) -> Answer<()> {
     let position = seek_next_page()?;
-    if length <= MOST_COPIED || start == SHARED {
+    if length <= MOST_COPIED || kind == COPY {
         // SAFETY: `save` has named the guest's memory or the heap, which is not in use.
         return unsafe { transfer(__NR_read, start, length) };
     }
@@ -81,87 +90,111 @@ fn load_data(start: u64, length: u64) -> Answer<()> {
     }
 }
 
-fn put_data(start: u64, length: u64) -> Answer<()> {
-    put([DATA, start, length, 0, 0, 0])?;
+fn put_data(kind: u64, start: u64, length: u64) -> Answer<()> {
+    put([kind, start, length, 0, 0, 0])?;
     seek_next_page()?;
     // SAFETY: `write` changes no memory.
     unsafe { transfer(__NR_write, start, length) }
 }
 
 /// Leaves out the pages that are all zeros or cannot be read.
-fn put_pages(mut start: u64, end: u64) -> Answer<()> {
+fn put_pages(kind: u64, Range { mut start, end }: Range<u64>) -> Answer<()> {
     let is_used = |page: &u64| memory::is_used(*page);
     let pages = |from| (from..end).step_by(PAGE as usize);
     while let Some(first) = pages(start).find(is_used) {
         start = pages(first).find(|page| !is_used(page)).unwrap_or(end);
-        put_data(first, start - first)?;
+        put_data(kind, first, start - first)?;
     }
     Ok(())
 }
 
-/// Takes a line of `/proc/self/maps`.
-fn put_mapping(line: &[u8]) -> Answer<()> {
-    let fields: Vec<&[u8]> = line.splitn(7, |byte| b" -".contains(byte)).collect();
-    let number = |text| str::from_utf8(text).ok().and_then(|text| u64::from_str_radix(text, 16).ok()).ok_or(EINVAL);
-    let (start, end) = (number(fields[0])?, number(fields[1])?);
-    let (length, rest) = (end - start, &line[fields[0].len() + fields[1].len() + 2..]);
-    if !memory::is_guests(start, length) {
-        return Ok(());
-    }
-    let protection = rest.iter().zip([PROT_READ, PROT_WRITE, PROT_EXEC]).filter(|(letter, _)| **letter != b'-');
-    let protection = protection.map(|(_, bit)| u64::from(bit)).sum();
-    let path = &rest[rest.iter().position(|byte| *byte == b'/').unwrap_or(rest.len())..];
+fn put_mapping(mapping: &RealMapping<'_>, is_exact: bool) -> Answer<()> {
+    let &RealMapping { start, length, protection, offset, path, is_shared, has_own_pages, .. } = mapping;
     // The guest's own files, and shared memory without a file, count as deleted.
-    if rest[3] == b's' && !path.is_empty() && !path.ends_with(b" (deleted)") {
-        let offset = number(rest.split(|byte| *byte == b' ').nth(1).ok_or(EINVAL)?)?;
-        put([FILE, start, length, protection, offset, path.len() as u64])?;
+    let has_file = !path.is_empty() && !path.ends_with(b" (deleted)");
+    if has_file && (is_shared || is_exact && !has_own_pages) {
+        put([
+            if is_shared { FILE } else { PRIVATE_FILE },
+            start,
+            length,
+            protection.into(),
+            offset,
+            path.len() as u64,
+        ])?;
         return calls::write_all(IMAGE, path);
     }
-    put([RESERVE, start, length, when(protection != 0, PROT_READ | PROT_WRITE).into(), 0, 0])?;
-    if protection as u32 & PROT_READ != 0 {
-        put_pages(start, end)?;
+
+    let has_bytes = has_own_pages || !path.is_empty();
+    put([RESERVE, start, length, when(has_bytes, PROT_READ | PROT_WRITE).into(), 0, 0])?;
+    if has_bytes {
+        let protect = |protection| memory::change(__NR_mprotect, start, length, protection);
+        protect(protection | PROT_READ)?;
+        // Linux gives a discarded page of a mapped image its saved bytes, where the program expects zeros.
+        let written = put_pages(if is_exact && path.is_empty() { COPY } else { DATA }, start..start + length);
+        protect(protection).and(written)?;
     }
-    put([PROTECT, start, length, protection, 0, 0])
+    if is_exact {
+        mapping.advice().try_for_each(|advice| put([ADVISE, start, length, advice.into(), 0, 0]))?;
+    }
+    put([PROTECT, start, length, protection.into(), 0, 0])
 }
 
-pub(super) fn save(system: u64) -> Answer<()> {
-    let (file, mut maps, mut buffer) = (calls::open(b"/proc/self/maps")?, Vec::new(), [0; 4096]);
-    while let Ok(length) = calls::read_some(file, &mut buffer) {
-        maps.extend_from_slice(&buffer[..length]);
+/// Appends the memory of this process, and with `is_last` that of the kernel.
+///
+/// The copies of an exact image behave as the original does. Those of any other image share more of their memory.
+pub(super) fn save(process: u32, system: u64, is_last: bool, is_exact: bool) -> Answer<()> {
+    put([PROCESS, system, process.into(), 0, 0, 0])?;
+    let listing = real_mappings::listing()?;
+    for mapping in real_mappings::parse(&listing) {
+        if memory::is_guests(mapping.start, mapping.length) {
+            put_mapping(&mapping, is_exact)?;
+        }
     }
-    maps.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()).try_for_each(put_mapping)?;
-    drop(maps);
-    put_data(SHARED, heap::used())?;
-    put([END, system, 0, 0, 0, 0])
+    drop(listing);
+    if is_last {
+        put_data(COPY, SHARED, heap::used())?;
+    }
+    put([END, 0, 0, 0, 0, 0])
 }
 
-/// Returns the address of the system, or `None` without an image. Nothing may be on the heap yet.
-pub(super) fn load() -> Answer<Option<u64>> {
-    if plain(__NR_lseek, [IMAGE, 0, SEEK_END.into()]).unwrap_or(0) == 0 {
-        return Ok(None);
-    }
-    plain(__NR_lseek, [IMAGE, 0, 0])?;
+/// Returns whether there is an image to load.
+pub(super) fn rewind() -> bool {
+    plain(__NR_lseek, [IMAGE, 0, SEEK_END.into()]).is_ok_and(|size| size > 0)
+        && plain(__NR_lseek, [IMAGE, 0, 0]).is_ok()
+}
+
+fn take() -> Answer<[u64; 6]> {
+    let mut words = [0_u64; 6];
+    // SAFETY: the array has this size.
+    unsafe { transfer(__NR_read, words.as_mut_ptr() as u64, 48) }.map(|()| words)
+}
+
+/// The number of the process whose memory follows, and the address of the system.
+pub(super) fn next_process() -> Answer<(u32, u64)> {
+    if let [PROCESS, system, process, ..] = take()? { Ok((process as u32, system)) } else { Err(EINVAL) }
+}
+
+/// Loads the memory of one process. Nothing may be on the heap yet.
+pub(super) fn load_memory() -> Answer<()> {
     loop {
-        let mut words = [0_u64; 6];
-        // SAFETY: the array has this size.
-        unsafe { transfer(__NR_read, words.as_mut_ptr() as u64, 48) }?;
-        match words {
+        match take()? {
             [RESERVE, start, length, protection, ..] => {
                 memory::map(start, length, protection as u32, MAP_PRIVATE | MAP_NORESERVE, None)?;
             }
-            [DATA, start, length, ..] => load_data(start, length)?,
-            [PROTECT, start, length, protection, ..] => {
-                _ = memory::change(__NR_mprotect, start, length, protection as u32)?;
+            [kind @ (DATA | COPY), start, length, ..] => load_data(kind, start, length)?,
+            [kind @ (PROTECT | ADVISE), start, length, how, ..] => {
+                memory::change(if kind == PROTECT { __NR_mprotect } else { __NR_madvise }, start, length, how as u32)?;
             }
-            [FILE, start, length, protection, offset, path_length @ ..PAGE] => {
+            [kind @ (FILE | PRIVATE_FILE), start, length, protection, offset, path_length @ ..PAGE] => {
                 let mut path = [0; PAGE as usize];
                 // SAFETY: the path is shorter than the array.
                 unsafe { transfer(__NR_read, path.as_mut_ptr() as u64, path_length) }?;
                 let file = calls::open(&path[..path_length as usize])?;
-                memory::map(start, length, protection as u32, MAP_SHARED, Some((file, offset)))?;
+                let flags = if kind == FILE { MAP_SHARED } else { MAP_PRIVATE };
+                memory::map(start, length, protection as u32, flags, Some((file, offset)))?;
                 calls::close(file);
             }
-            [END, system, ..] => return Ok(Some(system)),
+            [END, ..] => return Ok(()),
             _ => return Err(EINVAL),
         }
     }

@@ -11,6 +11,7 @@ pub(crate) mod layouts;
 pub(crate) mod memory;
 pub(crate) mod panics;
 pub(crate) mod pointer;
+mod real_mappings;
 mod spins;
 mod switch;
 mod trap;

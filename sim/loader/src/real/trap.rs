@@ -44,8 +44,10 @@ pub(crate) enum Next<'a> {
     },
     /// Copy this process for the child with this id, and ask again.
     Fork(u32),
-    /// Save the image, and end.
-    Freeze,
+    /// Add this process to the image. The first process completes it. See [`image::save`].
+    Save {
+        is_exact: bool,
+    },
 }
 
 /// What answers the traps.
@@ -57,8 +59,8 @@ pub(crate) trait System {
     fn boot(context: Context, hardware: u64) -> Self;
     /// The context of the thread that was resumed last.
     fn context(&mut self) -> &mut Context;
-    /// It was saved to an image.
-    fn frozen(&mut self, result: Answer<()>) -> !;
+    /// Takes the result of [`Next::Save`].
+    fn saved(&mut self, result: Answer<()>);
     /// It was loaded from an image, in place of `boot`.
     fn thawed(&mut self);
     /// Whether the running thread has been silent for so long that it may spin.
@@ -216,6 +218,33 @@ fn probe(signal: u32, frame: &mut Frame, may_spin: impl FnOnce() -> bool) -> Opt
     finding
 }
 
+/// Starts the processes of the image, and returns in each when it has the turn. `false` without an image.
+fn load_image<S: System>() -> Answer<bool> {
+    if !image::rewind() {
+        return Ok(false);
+    }
+    loop {
+        let (process, address) = image::next_process()?;
+        SYSTEM.store(address, Relaxed);
+        if process == S::FIRST_PROCESS {
+            image::load_memory()?;
+            // SAFETY: this is the only reference.
+            unsafe { system::<S>() }.thawed();
+            return Ok(true);
+        }
+        if fork(CLONE_PARENT) == 0 {
+            enter_process::<S>(process);
+            await_turn();
+            image::load_memory()?;
+            pass_turn(S::FIRST_PROCESS);
+            await_turn();
+            return Ok(true);
+        }
+        pass_turn(process);
+        await_turn();
+    }
+}
+
 /// It returns only into the loader, or during a probe. No signal is blocked during it, so Linux has nothing to restore.
 extern "C" fn on_signal<S: System>(signal: u32, info: &SignalInfo, frame: &mut Frame) {
     let (at, is_start) = (frame.registers[RIP], signal == SIGILL && SYSTEM.load(Relaxed) == 0);
@@ -234,10 +263,7 @@ extern "C" fn on_signal<S: System>(signal: u32, info: &SignalInfo, frame: &mut F
     // SAFETY: each reference ends with its statement.
     let system = || unsafe { system::<S>() };
     if is_start {
-        if let Some(loaded) = image::load().unwrap_or_else(|error| panic!("cannot load the image: {error:?}")) {
-            SYSTEM.store(loaded, Relaxed);
-            system().thawed();
-        } else {
+        if !load_image::<S>().unwrap_or_else(|error| panic!("cannot load the image: {error:?}")) {
             let mut context = Context::default();
             frame.save(&mut context);
             SYSTEM.store(Box::into_raw(Box::new(S::boot(context, HARDWARE.load(Relaxed)))) as u64, Relaxed);
@@ -279,9 +305,10 @@ pub(crate) fn run_next<S: System>() -> ! {
                     exit(0);
                 }
             }
-            Next::Freeze => {
-                let result = image::save(SYSTEM.load(Relaxed));
-                system().frozen(result);
+            Next::Save { is_exact } => {
+                let process = PROCESS.load(Relaxed);
+                let result = image::save(process, SYSTEM.load(Relaxed), process == S::FIRST_PROCESS, is_exact);
+                system().saved(result);
             }
             Next::Fork(child) => {
                 if fork(CLONE_PARENT) == 0 {

@@ -46,6 +46,26 @@ impl Contents {
         self.store = calls::memory_file(SLOT << 32).expect(NO_MEMORY);
     }
 
+    /// The filled parts of all files, by inode and position.
+    pub(crate) fn all_pieces(&self) -> Vec<(u32, u64, Vec<u8>)> {
+        let pieces_of = |(&inode, content): (&u32, &Content)| {
+            self.pieces(inode, content.size).map(move |(position, data)| (inode, position, data))
+        };
+        self.files.iter().flat_map(pieces_of).collect()
+    }
+
+    /// Creates the real files again in another process. None of them is mapped.
+    pub(crate) fn recreate(&mut self, pieces: Vec<(u32, u64, Vec<u8>)>) {
+        self.create_store();
+        for content in self.files.values_mut() {
+            content.own_file = content.own_file.map(|_former| calls::memory_file(content.size).expect(NO_MEMORY));
+        }
+        for (inode, position, data) in pieces {
+            let (file, origin) = self.place_of(inode);
+            calls::write_at(file, origin + position, &data).expect(NO_MEMORY);
+        }
+    }
+
     pub(crate) fn place_of(&self, inode: u32) -> memory::Backing {
         self.files
             .get(&inode)

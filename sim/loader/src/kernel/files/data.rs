@@ -274,6 +274,7 @@ impl Kernel {
             let Status { number, mode, .. } = self.look_up(&path)?.ok_or(ENOENT)?.status;
             entries.push(Entry { name, number, mode });
         }
+        self.await_host(path, true)?;
         entries.extend(self.tree.list(path)?);
         if self.tree.find(path)?.is_some_and(|node| node.inode.is_none()) {
             self.notify(ToWorld::Read { path: path.to_vec() });

@@ -141,7 +141,8 @@ impl Kernel {
         require(node.is_none_or(|node| node.status.is(S_IFDIR) == as_folder), if as_folder { ENOTDIR } else { EISDIR })
     }
 
-    fn check_empty(&self, path: &[u8], node: Node) -> Answer<()> {
+    fn check_empty(&mut self, path: &[u8], node: Node) -> Answer<()> {
+        self.await_host(path, true)?;
         require(!node.status.is(S_IFDIR) || self.tree.list(path)?.is_empty(), ENOTEMPTY)
     }
 

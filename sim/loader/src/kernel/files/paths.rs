@@ -34,6 +34,7 @@ fn components(path: &[u8]) -> impl Iterator<Item = Vec<u8>> {
 
 impl Kernel {
     pub(crate) fn look_up(&mut self, path: &[u8]) -> Answer<Option<Node>> {
+        self.await_host(path, false)?;
         let node = self.tree.find(path)?.or_else(|| self.proc_item(path).map(|item| item.node(path)));
         if node.is_none() {
             self.note_missing(path);

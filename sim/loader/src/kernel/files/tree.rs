@@ -146,7 +146,7 @@ pub(crate) struct Tree {
     real: BTreeMap<Vec<u8>, Answer<Status>>,
     /// The real folders whose mode or times the guest has changed.
     changed_folders: BTreeMap<Vec<u8>, Status>,
-    last_stored: u32,
+    pub(crate) last_stored: u32,
     volatile: u32,
     last_shared: u32,
     pub(super) mounts: Vec<Mount>,

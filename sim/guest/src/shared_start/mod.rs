@@ -1,0 +1,90 @@
+//! The part of a start that all runs share.
+//!
+//! A guest first runs detached: with a seed and a clock that do not depend on the run, and with a disk that is empty and
+//! never fails. This ends when it needs its host, which is at a connection, a listening port, a sync or a name that an
+//! earlier start has changed. The run then repeats the guest's writes and output, and attaches the guest to the host.
+//!
+//! A run is the same whether the detached part was executed or taken from a snapshot.
+
+mod recording;
+mod snapshots;
+
+use crate::api::Program;
+use crate::disk::{ChangedNames, Files};
+use crate::inputs::Inputs;
+use crate::process::Process;
+use crate::protocol::{DiskWork, Setup, ToWorld};
+use crate::real_files::RealFiles;
+use crate::start_period::StartPeriod;
+use recording::{Recording, perfect_answer};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Each of this many periods in a row has its own range of inodes and of process ids.
+const RANGES: i64 = 200;
+const INODES_PER_RANGE: u32 = 1 << 16;
+const IDS_PER_RANGE: u32 = 10_000;
+
+/// A detached guest that waits for its host, and what it has done so far.
+pub(crate) struct SharedStart {
+    recording: Arc<Recording>,
+    pub(crate) process: Process,
+}
+
+impl SharedStart {
+    /// `description` has the messages about the program. `None` if the program must start from nothing.
+    pub(crate) fn new(
+        period: StartPeriod,
+        program: &Program,
+        description: &[Setup],
+        files: Arc<dyn RealFiles>,
+        changed: ChangedNames,
+    ) -> Option<Self> {
+        let range = period.0.rem_euclid(RANGES) as u32;
+        let last_inode = (range + 1) * INODES_PER_RANGE;
+        // The host's journal is applied after the guest's own changes, so it must neither reuse nor undo them.
+        let may_write = changed.last_inode <= last_inode && !changed.has_replacement;
+        let (name, address) = &program.host;
+        let machine = Setup::Machine {
+            seed: xxhash_rust::xxh3::xxh3_64_with_seed(name.as_bytes(), period.0 as u64),
+            name: name.clone().into(),
+            address: address.to_bits(),
+            booted: 0,
+            now: 0,
+            wall_offset: (period.beginning().0 as u64).wrapping_mul(1_000_000),
+        };
+        let own = [Setup::LastId { id: range * IDS_PER_RANGE }, Setup::Detached { last_inode }];
+        let setup = [&[machine], description, &own].concat();
+        let (recording, process) = snapshots::resume_or_record(setup, may_write, Inputs::new(files, changed))?;
+        Some(SharedStart { recording, process })
+    }
+
+    /// Makes the guest's changes on the host's disk. Returns whether the disk has taken all of them.
+    pub(crate) async fn write(&self, files: &mut Files) -> bool {
+        for work in self.disk_work() {
+            if Some(files.execute(work.clone()).await) != perfect_answer(work) {
+                return false;
+            }
+        }
+        true
+    }
+
+    pub(crate) fn disk_work(&self) -> &[DiskWork] {
+        &self.recording.disk_work
+    }
+
+    pub(crate) fn duration(&self) -> Duration {
+        Duration::from_nanos(self.recording.end)
+    }
+
+    /// The guest's turns without their work for the disk, as if it had started at this time of the host.
+    pub(crate) fn turns(&self, start: u64) -> Vec<Vec<ToWorld>> {
+        let mut turns = self.recording.turns.clone();
+        for message in turns.iter_mut().flatten() {
+            if let ToWorld::Report { now, .. } | ToWorld::Call { now, .. } = message {
+                *now += start;
+            }
+        }
+        turns
+    }
+}
