@@ -46,7 +46,8 @@ impl SharedStart {
         let may_write = changed.last_inode <= last_inode && !changed.has_replacement;
         let (name, address) = &program.host;
         let machine = Setup::Machine {
-            seed: xxhash_rust::xxh3::xxh3_64_with_seed(name.as_bytes(), period.0 as u64),
+            // Two containers can have the same host name.
+            seed: xxhash_rust::xxh3::xxh3_64_with_seed(&address.octets(), period.0 as u64),
             name: name.clone().into(),
             address: address.to_bits(),
             booted: 0,

@@ -27,6 +27,9 @@ fn snapshots() -> MutexGuard<'static, Vec<Arc<Snapshot>>> {
 }
 
 fn keep(snapshot: Arc<Snapshot>) {
+    if snapshot.bytes > MAX_BYTES {
+        return;
+    }
     let mut all = snapshots();
     all.retain(|other| !Arc::ptr_eq(other, &snapshot));
     all.push(snapshot);

@@ -49,6 +49,14 @@ fn a_run_from_snapshots_equals_the_run_that_made_them() {
 }
 
 #[test]
+fn two_hosts_with_the_same_name_have_different_random_numbers() {
+    let folder = folder();
+    let program = program(folder.path(), &[&PREPARED]);
+    let neighbor = Program { host: (program.host.0.clone(), [10, 9, 9, 8].into()), ..program.clone() };
+    assert_ne!(parts(&starts(1, &program, None)[0])[1], parts(&starts(1, &neighbor, None)[0])[1]);
+}
+
+#[test]
 fn a_snapshot_is_not_used_after_a_file_has_changed() {
     let folder = folder();
     let program = program(folder.path(), &[&PREPARED]);
