@@ -5,7 +5,7 @@ import os
 import resource
 import shutil
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from pathlib import Path
 
 from tables import print_table
@@ -29,6 +29,17 @@ def hunt_seconds(program: str, subject: list[str], folder: Path) -> float:
     return usage.ru_utime + usage.ru_stime
 
 
+def side_by_side(programs: list[str], subject: list[str], folder: Path) -> list[float]:
+    """Returns the CPU time of each program's hunt. They run at once, so that other load slows them down alike."""
+    with ThreadPoolExecutor() as pool:
+        hunts = [pool.submit(hunt_seconds, program, subject, folder / str(index)) for index, program in enumerate(programs)]
+        wait(hunts, return_when=FIRST_COMPLETED)
+        # Cores can share their execution units, so the slower hunt would speed up beside an idle one.
+        while not all(hunt.done() for hunt in hunts):
+            pass
+    return [hunt.result() for hunt in hunts]
+
+
 def system_cost(folder: Path) -> None:
     """Prints CPU times. No figure can fail it, because other load changes them."""
     (folder / "calm.toml").write_text('name = "calm"\n')
@@ -46,8 +57,5 @@ def system_cost(folder: Path) -> None:
         subprocess.run(["mvn", "-B", "-q", "package"], cwd=folder / "spring", check=True)
         spring = ["--input", str(folder / "spring" / "orders.jsonl"), "--system", str(folder / "spring" / "orders.toml")]
         for name, subject in {"the Spring Boot example": spring, "the shop": SHOP, "a KafkaJS service": NODE}.items():
-            # The hunts run side by side, so that other load slows both down alike.
-            with ThreadPoolExecutor() as pool:
-                folders = [folder / name / "own", folder / name / "baseline"]
-                hunts = pool.map(hunt_seconds, [os.environ["TRIAL"], baseline], [subject, subject], folders)
-            print_table({f"CPU-seconds for a hunt of {name}": list(hunts)}, "TRIAL | BASELINE")
+            hunts = side_by_side([os.environ["TRIAL"], baseline], subject, folder / name)
+            print_table({f"CPU-seconds for a hunt of {name}": hunts}, "TRIAL | BASELINE")

@@ -28,6 +28,11 @@ impl Inputs {
         Inputs { files, changed: Arc::new(changed), held: None, asked: None, needs_host: false }
     }
 
+    /// The same inputs for another guest, whose questions are recorded.
+    pub(crate) fn recording(&self) -> Self {
+        Inputs { asked: Some(Asked::new()), needs_host: false, ..self.clone() }
+    }
+
     pub(crate) fn answer(&mut self, question: Question) -> Vec<Reply> {
         let replies = self.replies(&question);
         if self.asked.is_some() {

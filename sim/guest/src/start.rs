@@ -56,7 +56,8 @@ async fn simulate(
             env.timer(env.mono() + Duration::from_millis(early)).await;
         }
         let changed = ChangedNames::new(of_disk.iter().chain(&inherited(&env)), &program.mounts);
-        shared_start = SharedStart::new(period, program, &description, real_files.clone(), changed);
+        shared_start = SharedStart::new((period, env.wall()), program, &description, real_files.clone(), changed)
+            .map_err(Failure::Machine)?;
     }
     if let Some(start) = &shared_start
         && !start.write(&mut files).await

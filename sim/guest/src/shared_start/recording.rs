@@ -18,6 +18,8 @@ pub(super) struct Recording {
     pub(super) disk_work: Vec<DiskWork>,
     /// The guest's time at the end.
     pub(super) end: u64,
+    /// The distance between its clocks.
+    pub(super) wall_offset: u64,
 }
 
 /// The answer of a disk without faults, or `None` if it depends on the host.
@@ -33,7 +35,7 @@ pub(super) fn perfect_answer(work: &DiskWork) -> Option<ToGuest> {
 /// before it needs its host. The error is why the guest has disappeared.
 pub(super) fn record(process: &mut Process, setup: Vec<Setup>, may_write: bool) -> Result<Option<Recording>, String> {
     let Some(&Setup::Machine { wall_offset, .. }) = setup.first() else { return Ok(None) };
-    let mut recording = Recording::default();
+    let mut recording = Recording { wall_offset, ..Recording::default() };
     let mut turn = process.set_up(setup)?;
     let [mut resumed_at, mut busy_time] = [0; 2];
     let mut bytes = 0;

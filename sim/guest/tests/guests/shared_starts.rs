@@ -8,7 +8,7 @@ use std::time::Duration;
 
 static PREPARED: LazyLock<String> = LazyLock::new(|| compile("prepared", &["-mrdrnd"]).to_str().unwrap().to_owned());
 
-/// Starts the program twice on one host, a minute apart.
+/// Starts the program twice on one host, 65 s apart.
 fn starts(seed: u64, program: &Program, fault: Option<DiskFault>) -> Vec<Seen> {
     let program = program.clone();
     in_world(seed, move |world| async move {
@@ -21,7 +21,7 @@ fn starts(seed: u64, program: &Program, fault: Option<DiskFault>) -> Vec<Seen> {
             let (mut witness, seen) = witness(&env, true);
             assert_eq!(sim_guest::run(env.clone(), &program, &mut witness).await, End::Exited(0));
             all.push(seen.lock().unwrap().clone());
-            env.timer(env.mono() + Duration::from_secs(60)).await;
+            env.timer(env.mono() + Duration::from_secs(65)).await;
         }
         all
     })
@@ -79,12 +79,25 @@ fn a_start_sees_a_fault_of_its_disk() {
 }
 
 #[test]
-fn a_program_that_cannot_be_saved_runs_the_same_each_time() {
+fn a_program_that_cannot_be_saved_starts_from_nothing() {
     let folder = folder();
     let program = program(folder.path(), &[&PREPARED, "with shared memory"]);
-    let [first, again] = [1, 1].map(|seed| starts(seed, &program, None));
-    assert_ne!(parts(&first[1])[0], parts(&again[1])[0]);
+    let [first, again, other] = [1, 1, 2].map(|seed| starts(seed, &program, None));
     assert_eq!(parts(&first[1])[1..], parts(&again[1])[1..]);
+    assert_ne!(parts(&first[1])[1], parts(&other[1])[1]);
+}
+
+#[test]
+fn no_deadline_of_the_wall_clock_expires_because_a_start_is_shared() {
+    let (folder, command) = (folder(), compile("deadline", &[]));
+    let random_numbers = |seconds| {
+        let program = program(folder.path(), &[command.to_str().unwrap(), seconds]);
+        [1, 2].map(|seed| starts(seed, &program, None).remove(1).output)
+    };
+    let [first, other] = random_numbers("2");
+    assert_ne!(first, other, "the start is shared");
+    let [first, other] = random_numbers("30");
+    assert_eq!(first, other, "the start is not shared");
 }
 
 #[test]
