@@ -51,7 +51,7 @@ selects() {
 # The same for tests with the marker `long`.
 selects_long() { [[ $arguments != *'not long'* ]] && selects "$@"; }
 
-! selects guests systems services images || install go=golang-go
+! selects guests systems services images other_brokers || install go=golang-go
 ! selects linux system manual images results || install pg_lsclusters=postgresql
 ! selects results || install sqlite3=sqlite3
 ! selects compose || install busybox=busybox-static

@@ -1,12 +1,12 @@
 //! Requests for topics and the cluster.
 //!
-//! Any broker can be asked: it forwards requests to the controller. Each call is repeated with backoff until it has a
+//! Any broker of Kafka can be asked: it forwards requests to the controller. Each call is repeated with backoff until it has a
 //! final result, `retries` are used up or `default.api.timeout.ms` has passed. An error is definite only if every
 //! attempt was: a topic that "already exists" after a lost response may be the one that the lost request created.
 
 use crate::backoff::Backoff;
 use crate::client::{Client, read_metadata};
-use crate::connection::{Answer, CallError};
+use crate::connection::{Answer, CallError, agree};
 use crate::consumer::IsolationLevel;
 use crate::consumer::group::find_coordinator;
 use crate::coordinator::coordinator_in;
@@ -105,6 +105,8 @@ pub struct ListedOffset {
 pub struct Admin {
     client: Client,
     backoff: Mutex<Backoff>,
+    /// Requests for any broker go to the one that Metadata names as the controller.
+    asks_controller: bool,
 }
 
 /// The attempts of one call.
@@ -143,7 +145,13 @@ impl Admin {
         let config = &client.core.config;
         let rng = client.core.env.entropy("client/admin");
         let backoff = Backoff::new(config.retry_backoff, config.retry_backoff_max, rng);
-        Admin { backoff: Mutex::new(backoff), client }
+        Admin { backoff: Mutex::new(backoff), client, asks_controller: false }
+    }
+
+    /// Sends requests to the controller, for a cluster whose brokers do not forward them.
+    #[must_use]
+    pub fn at_controller(self) -> Self {
+        Admin { asks_controller: true, ..self }
     }
 
     /// Creates a topic.
@@ -355,6 +363,34 @@ impl Admin {
         self.ask_any(ApiKey::DescribeCluster, make, read).await
     }
 
+    /// Returns the live brokers by Metadata, which every cluster has.
+    ///
+    /// # Errors
+    /// After `default.api.timeout.ms`, the last error.
+    pub async fn brokers(&self) -> Result<BTreeMap<NodeId, NodeAddress>, ClientError> {
+        let read = |_, response| match response {
+            Response::Metadata(response) => Some(Verdict::Done(read_metadata(&response).nodes.into_iter().collect())),
+            _ => None,
+        };
+        self.ask_any(ApiKey::Metadata, ask_for_brokers, read).await
+    }
+
+    /// Returns the highest version of each API that this client and any one broker both have.
+    ///
+    /// # Errors
+    /// After `default.api.timeout.ms`, the last error.
+    pub async fn common_versions(&self) -> Result<BTreeMap<ApiKey, i16>, ClientError> {
+        let read = |_, response| match response {
+            Response::ApiVersions(response) => Some(match from_error_code(response.error_code) {
+                ErrorCode::None => Verdict::Done(agree(&response).into_iter().collect()),
+                code => Verdict::Refused(code, String::new()),
+            }),
+            _ => None,
+        };
+        // Later versions need the name of the client's software.
+        self.ask(Target::Any, ApiKey::ApiVersions, 2, |_| Request::ApiVersions(Default::default()), read).await
+    }
+
     /// Describes a topic, according to any broker. Does not create it.
     ///
     /// # Errors
@@ -501,10 +537,23 @@ impl Admin {
         }
         let any = core.any_node(attempts.failures);
         let (node, address) = any.ok_or((ErrorCode::BrokerNotAvailable, "no bootstrap server".to_owned()))?;
-        let Target::Coordinator(group) = target else { return Ok((node, address)) };
-        let make = |version| find_coordinator(group, version);
         let deadline = self.attempt_deadline(attempts);
-        match core.lane.call(node, &address, ApiKey::FindCoordinator, deadline, make).await {
+        let answer = match target {
+            Target::Coordinator(group) => {
+                let make = |version| find_coordinator(group, version);
+                core.lane.call(node, &address, ApiKey::FindCoordinator, deadline, make).await
+            }
+            _ if self.asks_controller => {
+                core.lane.call(node, &address, ApiKey::Metadata, deadline, ask_for_brokers).await
+            }
+            _ => return Ok((node, address)),
+        };
+        match answer {
+            Ok(Response::Metadata(response)) => {
+                let mut cluster = read_metadata(&response);
+                let controller = cluster.controller.and_then(|controller| cluster.nodes.remove_entry(&controller));
+                Ok(controller.unwrap_or((node, address)))
+            }
             Ok(Response::FindCoordinator(response)) => {
                 coordinator_in(&response).map_err(|code| (code, "no coordinator".to_owned()))
             }
@@ -589,6 +638,10 @@ impl Attempts {
             Outcome::Indeterminate => ClientError::indeterminate(code, detail),
         }
     }
+}
+
+fn ask_for_brokers(_version: i16) -> Request {
+    Request::Metadata(MetadataRequest::default().with_topics(Some(Vec::new())))
 }
 
 pub(crate) fn message(text: Option<StrBytes>) -> String {

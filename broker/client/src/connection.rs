@@ -647,6 +647,6 @@ fn read_api_versions(version: i16, frame: Bytes) -> Option<ApiVersionsResponse> 
     }
 }
 
-fn agree(answer: &ApiVersionsResponse) -> LeanMap<ApiKey, i16> {
+pub(crate) fn agree(answer: &ApiVersionsResponse) -> LeanMap<ApiKey, i16> {
     ApiKey::ALL.iter().filter_map(|api| Some((*api, highest_common_version(*api, answer)?))).collect()
 }

@@ -361,6 +361,9 @@ pub struct Context {
     /// Why the history lacks a part of its evidence, such as final reads. It can then fail, but not pass.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub incomplete: Option<String>,
+    /// The guarantees that no workload could test on this cluster, each with the reason.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub untested: Vec<String>,
     /// The history was built from requests and responses, so it has no seeks, and no records that were delivered to a member.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_from_wire: bool,

@@ -148,6 +148,7 @@ fn history(checked: &Checked) -> Value {
         "realtime_lag_ms": judged.and_then(|judged| judged.lag).map(|lag| lag.ns() / 1_000_000),
         "groups": groups::groups_json(judged.map_or(&[], |judged| &judged.groups)),
         "reasons": judged.map_or(&[][..], |judged| &judged.reasons),
+        "untested": judged.map_or(&[][..], |judged| &judged.context.untested),
         "requirements": judged.map(requirements).unwrap_or_default(),
         "checks": lines.iter().map(check).collect::<Vec<_>>(),
         "violations": checks.iter().flat_map(|check| &check.violations).map(finding).collect::<Vec<_>>(),

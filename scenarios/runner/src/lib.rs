@@ -6,6 +6,8 @@ extern crate scenarios_program;
 
 #[cfg(unix)]
 pub mod bench;
+#[cfg(unix)]
+mod broker_features;
 pub mod cluster;
 pub mod declared;
 pub mod faults;

@@ -193,6 +193,8 @@ fn allowed_evidence(text: &mut String, checks: &[CheckLine], paint: &Paint) {
     }
 }
 
+const NOT_ALL_CHECKED: &str = " · not all was checked";
+
 /// The end of the headline of a pass, which is all that `--quiet` prints.
 fn caveat(verdict: Verdict, checks: &[CheckLine], requirements: &Requirements) -> &'static str {
     let lacks_result = requirements.iter().any(|listed| {
@@ -203,7 +205,7 @@ fn caveat(verdict: Verdict, checks: &[CheckLine], requirements: &Requirements) -
         Verdict::Pass if has_findings && lacks_result => " · with allowed findings · result not checked",
         Verdict::Pass if lacks_result => " · result not checked",
         Verdict::Pass if has_findings => " · with allowed findings",
-        Verdict::Pass if checks.iter().any(|check| !check.not_judged.is_empty()) => " · not all was checked",
+        Verdict::Pass if checks.iter().any(|check| !check.not_judged.is_empty()) => NOT_ALL_CHECKED,
         _ => "",
     }
 }
@@ -261,9 +263,15 @@ pub fn render_checked(checked: &Checked, color: bool, verbose: bool) -> String {
     let model = judged.model.map(|model| format!(" · model {model}")).unwrap_or_default();
     let operations = counted(judged.operations as u64, "operation");
     let lines = checked::lines(judged);
-    let caveat = caveat(judged.verdict, &lines, &judged.requirements);
+    let caveat = match caveat(judged.verdict, &lines, &judged.requirements) {
+        "" if judged.verdict == Verdict::Pass && !judged.context.untested.is_empty() => NOT_ALL_CHECKED,
+        caveat => caveat,
+    };
     let _ = writeln!(text, "{}  {name}{model} · {operations}{caveat}", word(judged.verdict, &paint));
     allowed_summary(&mut text, &lines, (&judged.context, &Impact::default()), &paint, verbose);
+    for guarantee in &judged.context.untested {
+        let _ = writeln!(text, "{}", wrapped(&format!("Not tested: {}.", OneLine(guarantee)), 2));
+    }
     if let Some(lag) = judged.lag {
         let _ = writeln!(text, "  Consumers were up to {} behind.", seconds(Duration::from_nanos(lag.ns())));
     }

@@ -302,14 +302,14 @@ impl Recorder {
     /// Records a response to a Metadata request.
     pub fn metadata(&self, session: SessionId, invoked: SimTime, returned: SimTime, response: &ReceivedMetadata) {
         self.with(|inner| {
-            let ids = response.topics.iter().filter_map(|(name, topic)| Some((name, topic.id?)));
+            let ids = response.topics.iter().map(|(name, topic)| (name, topic_id(name, topic.id)));
             ids.for_each(|(name, id)| {
                 if inner.topics.get(name) != Some(&id) {
                     inner.topics.insert(name.clone(), id);
                 }
             });
         });
-        let topics = response.topics.iter().filter_map(|(_, topic)| Some((topic.id?, &topic.partitions)));
+        let topics = response.topics.iter().map(|(name, topic)| (topic_id(name, topic.id), &topic.partitions));
         let partitions = topics.flat_map(|(topic, partitions)| {
             partitions.iter().filter_map(move |(index, known)| {
                 let partition = partition_of(topic, *index);
@@ -426,7 +426,7 @@ pub fn polls_of(
     let mut polls = Vec::with_capacity(polled.facts.len());
     let mut used: LeanMap<&broker_types::TopicPartition, usize> = LeanMap::new();
     for facts in &polled.facts {
-        let Some(topic) = facts.topic_id else { continue };
+        let topic = topic_id(&facts.partition.topic, facts.topic_id);
         let mut records = Vec::with_capacity(facts.records);
         if facts.records > 0 {
             let skip = used.entry(&facts.partition).or_default();
@@ -452,6 +452,11 @@ pub fn polls_of(
         polls.push((asked(facts.asked_at), poll));
     }
     polls
+}
+
+/// The id of a topic in the history. If the cluster has no topic ids, it follows from the name.
+pub(crate) fn topic_id(name: &TopicName, reported: Option<TopicId>) -> TopicId {
+    reported.unwrap_or_else(|| wire::id_of_name(name.as_str()))
 }
 
 /// The broker that answered. Clients give bootstrap servers negative ids: -1 is broker 1.

@@ -1,17 +1,18 @@
 //! What the clients do to the cluster.
 
+use crate::broker_features::{BrokerFeatures, Feature};
 use clap::ValueEnum;
 use scenarios_file::{
     Consume, GroupMembership, Isolation, ListAppend, Produce, Rate, Scenario, Topic, Transfer, Transform, Workload,
 };
 
-/// The number of partitions of each topic.
-pub(super) const PARTITIONS: u32 = 6;
+/// The number of partitions of each topic, if the cluster lets a client choose it.
+const PARTITIONS: u32 = 6;
 
 /// A kind of workload, with topics of its own.
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Kind {
-    /// Idempotent producers, and a consumer that reads everything.
+    /// Producers, and a consumer that reads everything.
     Produce,
     /// A consumer group that commits its offsets.
     Group,
@@ -21,6 +22,26 @@ pub enum Kind {
     ListAppend,
     /// Group members that copy records to another topic exactly once, using transactions.
     Transform,
+}
+
+/// The kinds that run on a broker, and what cannot be tested there. Without any `chosen` kind, all are tried.
+///
+/// # Errors
+/// A chosen kind cannot run.
+pub(super) fn supported(chosen: &[Kind], features: &BrokerFeatures) -> Result<(Vec<Kind>, Vec<String>), String> {
+    let mut untested = Vec::from_iter(
+        [Feature::TopicCreation, Feature::Idempotence].into_iter().filter_map(|feature| features.lacks(feature)),
+    );
+    let mut kinds = Vec::new();
+    for kind in if chosen.is_empty() { Kind::value_variants() } else { chosen } {
+        match parts(*kind, "").1.iter().find_map(|workload| features.lacks(Feature::needed_by(workload)?)) {
+            None => kinds.push(*kind),
+            Some(why) if !chosen.is_empty() => return Err(format!("the chosen workloads cannot test {why}")),
+            Some(why) => untested.push(why),
+        }
+    }
+    untested.dedup();
+    Ok((kinds, untested))
 }
 
 /// The topics and clients of these workloads. `prefix` begins the names of topics and groups, and all transactional ids.

@@ -7,16 +7,18 @@ mod clients;
 
 pub use clients::Kind;
 
+use crate::broker_features::{BrokerFeatures, Feature};
 use crate::cluster::Shared;
-use crate::history::Recorder;
+use crate::history::{Recorder, topic_id};
 use crate::time_limits::LONGEST_READ;
 use crate::workloads::{self, Scene};
-use broker_client::{Client, NewTopic};
+use broker_client::{Client, ClientConfig, NewTopic};
 use broker_env::{SharedEnv, TokioEnv, watch};
 use broker_security::{ClientSettings, Connector};
 use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode, TopicId, TopicIdPartition, TopicName};
 use checker::{Allowed, Context, History, PartitionRules, SimTime, TransactionVersion, WhiteBox};
+use futures_util::future::try_join;
 use rand_core::Rng;
 use scenarios_file::{Isolation, Scenario, Workload};
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,6 +42,7 @@ const TICK: Duration = Duration::from_millis(100);
 pub struct Plan {
     /// `bootstrap.servers`.
     pub bootstrap: Vec<(String, u16)>,
+    /// If it is empty, all workloads run that the cluster has the features for.
     pub workloads: Vec<Kind>,
     /// How long the clients work.
     pub time: Duration,
@@ -119,6 +122,7 @@ struct Torture<'a> {
     scene: Scene,
     stop: watch::Sender<bool>,
     client: Client,
+    features: BrokerFeatures,
     scenario: Scenario,
     context: Context,
 }
@@ -140,15 +144,22 @@ impl<'a> Torture<'a> {
             connector: connector(&env, plan).await?,
         };
         let client = scene.client(env.clone(), "torture");
-        let described = env.until(env.mono() + CONNECT, client.admin().describe_cluster()).await;
-        let cluster = match described {
-            Some(Ok(cluster)) => cluster,
+        let admin = client.admin();
+        let described = env.until(env.mono() + CONNECT, try_join(admin.brokers(), admin.common_versions())).await;
+        let (nodes, features) = match described {
+            Some(Ok((nodes, versions))) => (nodes, BrokerFeatures(versions)),
             Some(Err(error)) => return Err(format!("the cluster cannot be described: {error}")),
             None => return Err(format!("no response within {} s", CONNECT.as_secs())),
         };
-        let brokers = u16::try_from(cluster.nodes.len()).unwrap_or(u16::MAX);
+        let brokers = u16::try_from(nodes.len()).unwrap_or(u16::MAX);
         let replication_factor = u32::from(plan.replication_factor.unwrap_or(brokers.clamp(1, 3)));
-        let scenario = clients::scenario(&plan.workloads, prefix, replication_factor);
+        let (kinds, untested) = clients::supported(&plan.workloads, &features)?;
+        let mut scenario = clients::scenario(&kinds, prefix, replication_factor);
+        for workload in &mut scenario.workloads {
+            if let Workload::Produce(produce) = workload {
+                produce.idempotence = features.lacks(Feature::Idempotence).is_none();
+            }
+        }
         let totals = scenario.workloads.iter().filter_map(|workload| match workload {
             Workload::Transfer(transfer) => Some(transfer.total()),
             _ => None,
@@ -160,30 +171,40 @@ impl<'a> Torture<'a> {
                 ..PartitionRules::default()
             },
             transaction_version: TransactionVersion(u8::try_from(client.transaction_version()).unwrap_or(0)),
-            nodes: cluster.nodes.keys().map(|node| (*node, format!("broker-{node}"))).collect(),
+            nodes: nodes.keys().map(|node| (*node, format!("broker-{node}"))).collect(),
             conserved_total: totals.reduce(|a, b| a + b),
             allowed: Allowed::NoLoss,
             read_deadline: Some(READ_DEADLINE),
+            untested,
             ..Context::default()
         };
-        Ok(Torture { env, watch, scene, stop, client, scenario, context })
+        Ok(Torture { env, watch, scene, stop, client, features, scenario, context })
     }
 
     async fn create_topics(&mut self) -> Result<(), String> {
-        for topic in &self.scenario.topics {
-            let rules = self.context.defaults;
+        // Some brokers refuse this setting, and one replica does not need it.
+        let rules = Some(self.context.defaults).filter(|rules| rules.replication_factor > 1);
+        let config =
+            BTreeMap::from_iter(rules.map(|rules| ("min.insync.replicas".to_owned(), rules.min_isr.to_string())));
+        for topic in &mut self.scenario.topics {
             let wanted = NewTopic {
                 name: TopicName::from(topic.name.as_str()),
                 partitions: i32::try_from(topic.partitions).ok(),
                 replication_factor: i16::try_from(topic.replication_factor).ok(),
                 assignment: BTreeMap::new(),
-                config: BTreeMap::from([("min.insync.replicas".to_owned(), rules.min_isr.to_string())]),
+                config: config.clone(),
             };
-            let created = self.client.admin().create_topic(&wanted).await;
-            created.map_err(|error| format!("topic {} could not be created: {error}", topic.name))?;
-            let found = self.client.topic(&wanted.name).await;
-            let id = found.ok().and_then(|found| found.id).ok_or("the cluster has no topic ids")?;
-            self.context.topics.insert(id, topic.name.clone());
+            let failure = |error| format!("topic {} could not be created: {error}", wanted.name);
+            let found = if self.features.lacks(Feature::TopicCreation).is_none() {
+                self.client.admin().at_controller().create_topic(&wanted).await.map_err(failure)?;
+                self.client.topic(&wanted.name).await.map_err(failure)?
+            } else {
+                let config = ClientConfig { allow_auto_create_topics: true, ..self.scene.client_config("creator") };
+                let found = Client::new(self.env.clone(), config).topic(&wanted.name).await.map_err(failure)?;
+                topic.partitions = found.partitions.len().try_into().unwrap_or(u32::MAX);
+                found
+            };
+            self.context.topics.insert(topic_id(&wanted.name, found.id), topic.name.clone());
         }
         Ok(())
     }
@@ -259,10 +280,12 @@ impl<'a> Torture<'a> {
             }
             self.context.final_reads_reached_end.extend(complete);
         }
-        let of_topic = |topic| {
-            (0..).take(clients::PARTITIONS as usize).map(move |partition| TopicIdPartition { topic, partition })
+        let of_topic = |(topic, name): (TopicId, String)| {
+            let count =
+                self.scenario.topics.iter().find(|known| known.name == name).map_or(0, |known| known.partitions);
+            (0..).take(count as usize).map(move |partition| TopicIdPartition { topic, partition })
         };
-        if let Some(why) = workloads::unread(&self.context, topics.into_keys().flat_map(of_topic)) {
+        if let Some(why) = workloads::unread(&self.context, topics.into_iter().flat_map(of_topic)) {
             self.context.incomplete = Some(why);
         }
     }
@@ -272,7 +295,7 @@ impl<'a> Torture<'a> {
         // A new client has no metadata from earlier times.
         let client = self.scene.client(self.env.clone(), "final-reader");
         match self.env.until(self.env.mono() + CONNECT, client.admin().describe_topic(&name.into())).await {
-            Some(Ok(found)) => found.metadata.id != Some(id),
+            Some(Ok(found)) => topic_id(&found.name, found.metadata.id) != id,
             Some(Err(error)) => error.code == ErrorCode::UnknownTopicOrPartition,
             None => false,
         }
@@ -280,7 +303,7 @@ impl<'a> Torture<'a> {
 
     /// Deletes the topics and groups.
     async fn clean_up(&self) {
-        let admin = self.client.admin();
+        let admin = self.client.admin().at_controller();
         for topic in &self.scenario.topics {
             if let Err(error) = admin.delete_topic(&topic.name.as_str().into()).await {
                 eprintln!("warning: topic {} could not be deleted: {error}", topic.name);

@@ -306,7 +306,8 @@ impl Ask {
                 };
                 Request::OffsetFetch(OffsetFetchRequest {
                     groups: OffsetFetchGroups(vec![group]),
-                    require_stable: true,
+                    // A broker without this field cannot take this client's offsets in a transaction either (KIP-447).
+                    require_stable: version >= 7,
                 })
             }
         }

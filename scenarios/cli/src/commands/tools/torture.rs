@@ -6,11 +6,11 @@ use crate::arguments::values::parse_time;
 use crate::arguments::{Common, Progress as Show};
 use broker_security::ClientSettings;
 use checker::Requirements;
-use clap::{Args, ValueEnum};
+use clap::Args;
 use reports::text::{number, seconds};
 use scenarios_campaign::engine::watch_signals;
 use scenarios_program::{Error, Result};
-use scenarios_runner::torture::{Kind, Plan, Progress, Recording};
+use scenarios_runner::torture::{Plan, Progress, Recording};
 use std::cell::Cell;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ pub(crate) struct TortureArgs {
     /// How long the clients run: `30s`, `10m`.
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = parse_time, env = "TRIAL_TIME")]
     time: Duration,
-    /// The workloads to run. Default: all workloads at once.
+    /// The workloads to run. Default: all workloads that the cluster has the features for, at once.
     #[arg(long, value_name = "NAME", value_enum, num_args = 1.., value_delimiter = ',', env = "TRIAL_WORKLOAD")]
     workload: Vec<scenarios_runner::torture::Kind>,
     /// The replication factor of the topics. Default: 3, or the number of brokers if there are fewer.
@@ -49,8 +49,8 @@ fn parse_server(text: &str) -> Result<(String, u16), String> {
 }
 
 const TORTURE_HELP: &str =
-    "The clients run in real time against Apache Kafka or `broker`. Inject your own faults while they
-run, for example by killing brokers. The checks detect lost, duplicated and reordered records,
+    "The clients run in real time against any Kafka-compatible broker. Inject your own faults while
+they run, for example by killing brokers. The checks detect lost, duplicated and reordered records,
 partially applied transactions, and more.
 
 Topics, groups and transactional ids are prefixed with `trial-` and a random number. The topics
@@ -73,9 +73,6 @@ pub(crate) fn torture(args: &TortureArgs, common: &Common) -> Result<Requirement
     let mut workloads = args.workload.clone();
     workloads.sort();
     workloads.dedup();
-    if workloads.is_empty() {
-        workloads = Kind::value_variants().to_vec();
-    }
     let read = |file| client_settings(file).map_err(|why| Error::invalid_file(file, why));
     let security = args.command_config.as_deref().map(read).transpose()?.unwrap_or_default();
     let plan = Plan {

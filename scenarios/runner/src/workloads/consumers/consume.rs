@@ -191,10 +191,9 @@ pub async fn read_to_end(
         let read = complete.clone();
         for index in described.partitions.keys() {
             let partition = TopicPartition { topic: reading.topic.clone(), partition: *index };
-            let id = described.id.map(|topic| TopicIdPartition { topic, partition: *index });
-            if let Some(id) = id.filter(|id| read.binary_search(id).is_err())
-                && has_open_transaction(&client, &partition).await
-            {
+            let id =
+                TopicIdPartition { topic: crate::history::topic_id(&reading.topic, described.id), partition: *index };
+            if read.binary_search(&id).is_err() && has_open_transaction(&client, &partition).await {
                 complete.push(id);
             }
         }
@@ -244,7 +243,7 @@ pub(crate) async fn read_all(
     let deadline = reading.deadline;
     let patience = deadline.since(env.mono());
     let Some(Ok(described)) = env.until(deadline, client.topic(topic)).await else { return Vec::new() };
-    let Some(topic_id) = described.id else { return Vec::new() };
+    let topic_id = crate::history::topic_id(topic, described.id);
     let admin = client.admin();
     let session = scene.recorder.session();
     let indexes = Vec::from_iter(described.partitions.keys().copied());

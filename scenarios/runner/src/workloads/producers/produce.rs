@@ -28,8 +28,8 @@ pub fn produce(env: SharedEnv, scene: Scene, workload: Produce, number: u32) -> 
         let producer = Producer::new(&client, config(&workload));
         let topic = TopicName::from(workload.topic.as_str());
         let Ok(described) = crate::workloads::find_topic(&client, &topic).await else { return };
-        let (Some(topic_id), partitions) = (described.id, described.partitions.len()) else { return };
-        let mut partitions = i32::try_from(partitions).unwrap_or(1).max(1);
+        let topic_id = crate::history::topic_id(&topic, described.id);
+        let mut partitions = i32::try_from(described.partitions.len()).unwrap_or(1).max(1);
         let mut rng = env.entropy(&format!("workload/{name}"));
         let session = scene.recorder.session();
         let mut ids = ProducerIds::new(&scene, session);

@@ -43,7 +43,8 @@ impl Output {
     pub(crate) async fn find(client: &Client, name: &str) -> Option<Output> {
         let name = TopicName::from(name);
         let found = crate::workloads::find_topic(client, &name).await.ok()?;
-        Some(Output { name, id: found.id?, partitions: i32::try_from(found.partitions.len()).unwrap_or(1).max(1) })
+        let id = crate::history::topic_id(&name, found.id);
+        Some(Output { name, id, partitions: i32::try_from(found.partitions.len()).unwrap_or(1).max(1) })
     }
 }
 
