@@ -1,8 +1,8 @@
 //! Requests for topics and the cluster.
 //!
-//! Any broker of Kafka can be asked: it forwards requests to the controller. Each call is repeated with backoff until it has a
-//! final result, `retries` are used up or `default.api.timeout.ms` has passed. An error is definite only if every
-//! attempt was: a topic that "already exists" after a lost response may be the one that the lost request created.
+//! Any broker of Kafka can be asked: it forwards requests to the controller. Each call is repeated with backoff until
+//! it has a final result, `retries` are used up or `default.api.timeout.ms` has passed. An error is definite only if
+//! every attempt was: a topic that "already exists" after a lost response may be the one that the lost request created.
 
 use crate::backoff::Backoff;
 use crate::client::{Client, read_metadata};

@@ -74,8 +74,8 @@ pub trait Host: Send {
     /// A health check has ended, with the end of its output. `None` stands for its timeout. No check follows one that
     /// has passed.
     fn health_checked(&mut self, _end: Option<End>, _output: &[u8]) {}
-    /// Lets this start share its beginning with other runs; see the crate's documentation. No two starts on one host may
-    /// have the same period, because they would have the same random numbers.
+    /// Lets this start share its beginning with other runs; see the crate's documentation. No two starts on one host
+    /// may have the same period, because they would have the same random numbers.
     fn shared_start(&mut self) -> Option<StartPeriod> {
         None
     }

@@ -20,9 +20,9 @@
 //! pages, and `mremap` cannot grow saved memory. An image is valid for one build of the loader and one kind of CPU.
 //!
 //! With [`Host::shared_start`], a guest runs without its host until it first connects, listens, syncs or uses a name
-//! that an earlier start has changed. That part is the same in each run, so this process keeps an image of its end, with
-//! all processes and files, and resumes later starts from it. A run is the same whether it has made that
-//! snapshot or found it.
+//! that an earlier start has changed. That part is the same in each run, so this process keeps an image of its end,
+//! with all processes and files, and resumes later starts from it. A run is the same whether it has made that snapshot
+//! or found it.
 //!
 //! # Testing
 //!

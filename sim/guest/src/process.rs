@@ -122,7 +122,8 @@ impl Process {
 
     /// Answers the guest's questions until its turn ends.
     fn receive(&mut self, setup: &mut dyn Iterator<Item = Setup>) -> io::Result<Vec<ToWorld>> {
-        let (mut turn, mut length) = (Vec::new(), [0; 4]);
+        let mut turn = Vec::new();
+        let mut length = [0; 4];
         while !matches!(turn.last(), Some(ToWorld::Report { .. })) {
             let from_guest = &mut if_open(&mut self.link)?.from_guest;
             from_guest.read_exact(&mut length)?;

@@ -3,12 +3,12 @@
 use broker_types::WallTime;
 
 const PERIOD_MS: i64 = 10_000;
-/// A start that is this close to the next period waits for it. A run begins at about a whole second, but a little earlier
-/// or later with each seed.
+/// A start that is this close to the next period waits for it. A run begins at about a whole second, but a little
+/// earlier or later with each seed.
 const MARGIN_MS: i64 = 250;
 
-/// Ten seconds of the wall clock. The shared starts of a program within one period have the same random numbers, and see
-/// the beginning of the period as their time.
+/// Ten seconds of the wall clock. The shared starts of a program within one period have the same random numbers, and
+/// see the beginning of the period as their time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct StartPeriod(pub(crate) i64);
 

@@ -140,7 +140,8 @@ messages! {
         16 Mount { path: Vec<u8>, storage: Storage, is_read_only: bool, is_executable: bool },
         /// See [`ToGuest::Shared`].
         17 Shared { change: SharedChange, is_of_this_host: bool },
-        /// The guest starts without the files of earlier starts, until [`ToGuest::Attach`]. Its own inodes follow this one.
+        /// The guest starts without the files of earlier starts, until [`ToGuest::Attach`]. Its own inodes follow this
+        /// one.
         18 Detached { last_inode: u32 },
     }
 }

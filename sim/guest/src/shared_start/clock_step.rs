@@ -1,4 +1,4 @@
-//! Tries whether a detached guest notices the step of its wall clock, as a program does that has computed a deadline from it.
+//! Tries whether a detached guest reacts to the step of its wall clock, as it does if a deadline expires.
 
 use super::recording::Recording;
 use crate::process::Process;

@@ -1,8 +1,9 @@
 //! The part of a start that all runs share.
 //!
-//! A guest first runs detached: with a seed and a clock that do not depend on the run, and with a disk that is empty and
-//! never fails. This ends when it needs its host, which is at a connection, a listening port, a sync or a name that an
-//! earlier start has changed. The run then repeats the guest's writes and output, and attaches the guest to the host.
+//! A guest first runs detached: with a seed and a clock that do not depend on the run, and with a disk that is empty
+//! and never fails. This ends when it needs its host, which is at a connection, a listening port, a sync or a name that
+//! an earlier start has changed. The run then repeats the guest's writes and output, and attaches the guest to the
+//! host.
 //!
 //! Each such start resumes a snapshot, which this process makes when it first needs it.
 

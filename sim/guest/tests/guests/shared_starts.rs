@@ -62,7 +62,7 @@ fn a_snapshot_is_not_used_after_a_file_has_changed() {
     let program = program(folder.path(), &[&PREPARED]);
     starts(1, &program, None);
 
-    let (path, other) = (folder.path().join("real.txt"), folder.path().join("other"));
+    let [path, other] = ["real.txt", "other"].map(|name| folder.path().join(name));
     std::fs::write(&other, "changed!").unwrap();
     std::fs::File::open(&other).unwrap().set_modified(path.metadata().unwrap().modified().unwrap()).unwrap();
     std::fs::rename(other, path).unwrap();
@@ -89,7 +89,8 @@ fn a_program_that_cannot_be_saved_starts_from_nothing() {
 
 #[test]
 fn no_deadline_of_the_wall_clock_expires_because_a_start_is_shared() {
-    let (folder, command) = (folder(), compile("deadline", &[]));
+    let folder = folder();
+    let command = compile("deadline", &[]);
     let random_numbers = |seconds| {
         let program = program(folder.path(), &[command.to_str().unwrap(), seconds]);
         [1, 2].map(|seed| starts(seed, &program, None).remove(1).output)

@@ -30,7 +30,9 @@ impl RealMapping<'_> {
 }
 
 pub(super) fn listing() -> Answer<Vec<u8>> {
-    let (file, mut listing, mut buffer) = (calls::open(b"/proc/self/smaps")?, Vec::new(), [0; 4096]);
+    let file = calls::open(b"/proc/self/smaps")?;
+    let mut listing = Vec::new();
+    let mut buffer = [0; 4096];
     while let Ok(length) = calls::read_some(file, &mut buffer) {
         listing.extend_from_slice(&buffer[..length]);
     }
@@ -43,7 +45,9 @@ fn heading(line: &[u8]) -> Option<RealMapping<'_>> {
     let number = |text| u64::from_str_radix(str::from_utf8(text).ok()?, 16).ok();
     let mut fields = line.split(|byte| *byte == b' ');
     let mut range = fields.next()?.split(|byte| *byte == b'-');
-    let (start, end, letters) = (number(range.next()?)?, number(range.next()?)?, fields.next()?);
+    let start = number(range.next()?)?;
+    let end = number(range.next()?)?;
+    let letters = fields.next()?;
     let allowed = letters.iter().zip([PROT_READ, PROT_WRITE, PROT_EXEC]).filter(|(letter, _)| **letter != b'-');
     Some(RealMapping {
         start,
