@@ -37,11 +37,11 @@ impl ChangedNames {
     fn add(&mut self, change: Change) {
         match change {
             Change::Link { path, .. } | Change::Unlink { path } | Change::Folder { path, .. } => {
-                _ = self.paths.insert(path)
+                _ = self.paths.insert(path);
             }
             Change::Move { from, to } => self.paths.extend([from, to]),
             Change::Inode { inode: inode @ ..super::FIRST_VOLATILE, .. } => {
-                self.last_inode = self.last_inode.max(inode)
+                self.last_inode = self.last_inode.max(inode);
             }
             Change::Replace { .. } => self.has_replacement = true,
             _ => {}

@@ -45,7 +45,7 @@ impl Kernel {
                 Setup::Variable { text } => command.variables.push(text),
                 Setup::WorkingFolder { path } => command.folder = path,
                 Setup::Detached { last_inode } => {
-                    (self.detached, self.tree.last_stored) = (Some(Default::default()), last_inode)
+                    (self.detached, self.tree.last_stored) = (Some(Default::default()), last_inode);
                 }
                 Setup::ReportsCalls => self.link.reports_calls = true,
                 Setup::Container { user, group, groups, is_init, has_input } => {
