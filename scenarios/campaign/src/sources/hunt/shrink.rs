@@ -17,7 +17,7 @@ use reports::{Fingerprint, RunReport};
 use scenarios_file::{Action, Step};
 use scenarios_program::{Error, Result};
 use scenarios_runner::bench::real_time;
-use scenarios_runner::phases::NOT_REPEATABLE;
+use scenarios_runner::phases::{BUG_OF_TRIAL, NOT_REPEATABLE};
 use scenarios_spec::ClientSpec;
 use scenarios_spec::folder::HISTORY;
 use serde_json::{Value, json};
@@ -138,7 +138,8 @@ impl FaultyRuns {
         spec.save_scenario(&folder).map_err(|error| Error::cannot_write(&folder, error))?;
 
         let mut reduction = Reduction::of(failure, &spec);
-        if reduction.fingerprint.is_some() {
+        // The second run of a bug of trial is a violation, which the hunt has counted as inconclusive.
+        if reduction.fingerprint.is_some() && !reduction.why.starts_with(BUG_OF_TRIAL) {
             reduction.why = format!("{} {DIFFERENT}", reduction.why);
         }
         Ok(reduction)

@@ -111,7 +111,8 @@ pub(super) fn assemble(
 /// Whether no client can have caused the violation. A client library can break a guarantee of the history.
 fn is_inside_cluster(violation: &Violation) -> bool {
     let check = CheckInfo::find(&violation.check);
-    check.is_some_and(|check| check.evidence != checker::Evidence::BlackBox) && Reason::of(violation).is_none()
+    let is_observed_inside = check.is_some_and(|check| check.evidence != checker::Evidence::BlackBox);
+    violation.check == "no-panic" || is_observed_inside && Reason::of(violation).is_none()
 }
 
 /// Takes the facts that explain the client impact out of the view, and adds the scenario's settings to them.
@@ -252,6 +253,16 @@ fn client_results(history: &History, context: &Context, errors: BTreeMap<&'stati
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_panic_of_a_node_is_inside_the_cluster_but_a_duplicate_may_be_the_clients() {
+        let is_inside = |id| {
+            let mut check = CheckResult::new(id);
+            check.violate("", vec![String::new()], None);
+            is_inside_cluster(&check.violations[0])
+        };
+        assert_eq!(["no-panic", "isr-shrink", "duplicate"].map(is_inside), [true, true, false]);
+    }
 
     #[test]
     fn without_a_limit_on_delays_the_timeouts_of_used_coordinators_are_off() {
