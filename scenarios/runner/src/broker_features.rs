@@ -15,7 +15,7 @@ pub(crate) enum Feature {
 }
 
 impl Feature {
-    /// Its APIs, each with the lowest version that our client can use for it.
+    /// The APIs that this feature needs, each with the lowest version that our client can use.
     fn apis(self) -> &'static [(ApiKey, i16)] {
         use ApiKey as Api;
         match self {

@@ -28,7 +28,7 @@ impl Inputs {
         Inputs { files, changed: Arc::new(changed), held: None, asked: None, needs_host: false }
     }
 
-    /// The same inputs for another guest, whose questions are recorded.
+    /// Returns a copy of these inputs for a new guest. The copy records the questions of that guest.
     pub(crate) fn recording(&self) -> Self {
         Inputs { asked: Some(Asked::new()), needs_host: false, ..self.clone() }
     }

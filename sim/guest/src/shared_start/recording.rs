@@ -5,7 +5,7 @@ use crate::protocol::{DiskWork, Setup, ToGuest, ToWorld};
 
 /// A guest gets its host after this many simulated nanoseconds, so that no signal or fault waits longer.
 const MAX_TIME: u64 = 2_000_000_000;
-/// The same after this much output and written data.
+/// A guest also gets its host after this many bytes of output and written data.
 const MAX_BYTES: usize = 4 << 20;
 /// A start with less work than about a thousand system calls is cheap, so each run keeps its own.
 const MIN_BUSY_TIME: u64 = 1_000_000;
@@ -18,7 +18,7 @@ pub(super) struct Recording {
     pub(super) disk_work: Vec<DiskWork>,
     /// The guest's time at the end.
     pub(super) end: u64,
-    /// The distance between its clocks.
+    /// The distance between the wall clock and the monotonic clock of the guest.
     pub(super) wall_offset: u64,
 }
 

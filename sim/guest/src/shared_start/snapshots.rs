@@ -29,7 +29,7 @@ struct Entry {
     snapshot: Option<Arc<Snapshot>>,
 }
 
-/// The one that was used last is at the end.
+/// The cached starts. The entry that was used last is at the end.
 static ENTRIES: Mutex<Vec<Arc<Entry>>> = Mutex::new(Vec::new());
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
