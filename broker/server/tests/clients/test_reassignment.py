@@ -1,7 +1,6 @@
 """Moves partitions of three real brokers with Apache Kafka's kafka-reassign-partitions."""
 
 import json
-import shutil
 from pathlib import Path
 
 import confluent_kafka
@@ -148,7 +147,8 @@ def test_a_log_directory_fails_and_is_replaced(two_disks):
     until(120, "both are in sync", lambda: operator.in_sync() == [1, 2])
 
     second = second_directory(cluster)
-    shutil.rmtree(second)
+    # The broker can still create files, which would get in the way of a deletion.
+    second.rename(second.with_suffix(".gone"))
     second.write_text("a disk that is gone")
     # The broker notices that when it starts the next segment.
     producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
