@@ -1,7 +1,7 @@
 # Runs the scenario files in your folder chaos/ with new seeds in each build. Copy this file to .buildkite/pipeline.yml.
 #
 # Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your pipeline to the git URL and a tag of Kafka
-# Trial. The first job downloads that release. It compiles a commit that has no release, which needs Rust.
+# Trial. The first job downloads that release. It compiles a commit that has no release, which needs Rust 1.100.
 env:
   SEEDS: "2000"
 steps:
@@ -20,7 +20,7 @@ steps:
     commands:
       - buildkite-agent artifact download 'kafka-trial/*' . && chmod +x kafka-trial/bin/trial
       - kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard auto --campaign "$BUILDKITE_BUILD_NUMBER" --ci-build-id "$BUILDKITE_BUILD_NUMBER" --out results
-    # The merge gives the verdict, also on a shard that is missing.
+    # The merge gives the verdict, even if a shard is missing.
     soft_fail: true
     artifact_paths: results/**/*
 
@@ -33,7 +33,7 @@ steps:
       - kafka-trial/bin/trial merge results --ci-build-id "$BUILDKITE_BUILD_NUMBER" --out report --format junit > report/junit.xml
     artifact_paths: report/**/*
 
-  # Drawn scenarios. The corpus keeps what they have learned. Add `--config server.properties` to test your settings.
+  # Generated scenarios. The corpus keeps the rare ones. Add `--config server.properties` to test your settings.
   - key: search
     depends_on: install
     timeout_in_minutes: 90

@@ -1,7 +1,7 @@
 # Runs the scenario files in your folder chaos/ with new seeds each night. Copy this file to .github/workflows/.
 #
 # Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your repository to the git URL and a tag of Kafka
-# Trial. The first job downloads that release. It compiles a commit that has no release, which needs Rust.
+# Trial. The first job downloads that release. It compiles a commit that has no release, which needs Rust 1.100.
 name: chaos
 on:
   schedule:
@@ -41,7 +41,7 @@ jobs:
         with: { name: trial, path: kafka-trial }
       - run: chmod +x kafka-trial/bin/trial
       - run: kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard ${{ matrix.shard }}/4 --campaign "$GITHUB_RUN_NUMBER" --ci-build-id "$GITHUB_RUN_NUMBER" --out results
-        # The merge gives the verdict, also on a shard that is missing.
+        # The merge gives the verdict, even if a shard is missing.
         continue-on-error: true
       - uses: actions/upload-artifact@v6
         if: always()
@@ -65,7 +65,7 @@ jobs:
         if: always()
         with: { name: report, path: report }
 
-  # Drawn scenarios. The corpus keeps what they have learned. Add `--config server.properties` to test your settings.
+  # Generated scenarios. The corpus keeps the rare ones. Add `--config server.properties` to test your settings.
   search:
     needs: install
     runs-on: ubuntu-latest

@@ -1,7 +1,7 @@
 # Runs the scenario files in your folder chaos/ with new seeds in each pipeline. Include this file in .gitlab-ci.yml.
 #
 # Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your project to the git URL and a tag of Kafka
-# Trial. The first job downloads that release. It compiles a commit that has no release, which needs Rust.
+# Trial. The first job downloads that release. It compiles a commit that has no release, which needs Rust 1.100.
 
 # All shards must run the same program. Its folder also contains the Java agent.
 install-trial:
@@ -22,7 +22,7 @@ explore:
   variables: { SEEDS: "2000" }
   script:
     - kafka-trial/bin/trial explore ./chaos --runs "$SEEDS" --shard auto --campaign "$CI_PIPELINE_IID" --ci-build-id "$CI_PIPELINE_IID" --out results
-  # The merge gives the verdict, also on a shard that is missing.
+  # The merge gives the verdict, even if a shard is missing.
   allow_failure: true
   artifacts:
     when: always
@@ -40,7 +40,7 @@ merge:
       junit: report/junit.xml
     paths: [report]
 
-# Drawn scenarios. The corpus keeps what they have learned. Add `--config server.properties` to test your settings.
+# Generated scenarios. The corpus keeps the rare ones. Add `--config server.properties` to test your settings.
 search:
   image: rust:1
   needs: [install-trial]

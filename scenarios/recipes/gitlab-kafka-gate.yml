@@ -17,7 +17,7 @@ install-trial:
     paths: [kafka-trial]
 
 build-kafka:
-  image: maven:3-eclipse-temurin-17
+  image: maven:3-eclipse-temurin-25
   script:
     - ./gradlew releaseTarGz
     - mkdir kafka && tar -xzf "$(ls core/build/distributions/*.tgz | grep -v site-docs)" -C kafka --strip-components 1
@@ -25,7 +25,7 @@ build-kafka:
     paths: [kafka/libs]
 
 .campaign:
-  image: maven:3-eclipse-temurin-17
+  image: maven:3-eclipse-temurin-25
   needs: [install-trial, build-kafka]
   parallel: 4
   timeout: 2h
@@ -33,7 +33,7 @@ build-kafka:
     - >-
       kafka-trial/bin/trial explore $TESTED --baseline "$BASELINE" --accept accepted-failures.txt
       --runs "$SEEDS" --shard auto --campaign "$CI_PIPELINE_IID" --ci-build-id "$CI_PIPELINE_IID" --out "results/$PART"
-  # The merge gives the verdict, also on a shard that is missing.
+  # The merge gives the verdict, even if a shard is missing.
   allow_failure: true
   artifacts:
     when: always
