@@ -725,15 +725,15 @@ checks! {
         "A group did not become stable",
         "After faults end, every group with members is stable and reads all partitions that it subscribes to.",
         "KIP-848 (EventuallyConverges)";
-    TRANSACTIONS_DECIDED = End(FilesAndMessages) "transactions-decided",
+    TRANSACTIONS_DECIDED = End(History) "transactions-decided",
         "A transaction never ended",
         "After traffic ends and timeouts have passed, no transaction is open: the last stable offset is the high watermark.",
         "KIP-98, KIP-890";
-    FATAL_ERROR = End(FilesAndMessages) "fatal-error",
+    FATAL_ERROR = End(History) "fatal-error",
         "A client failed without a cause",
         "A group member or a transactional producer gets a fatal error only after a fault or a timeout that explains it.",
         "KIP-98, KIP-345, KIP-848";
-    CANARIES = End(FilesAndMessages) "canaries",
+    CANARIES = End(History) "canaries",
         "A request failed after all faults had ended",
         "After faults end, the cluster serves new requests.",
         "liveness";

@@ -216,6 +216,15 @@ pub(crate) fn exceeded_limits(report: &RunReport) -> Vec<String> {
 pub(crate) fn cause(report: &RunReport, verbose: bool) -> Option<Cause> {
     let first = first(report).filter(|first| first.check != AT_MOST)?;
     let subject = first.subject.as_ref();
+    if report.run.system.is_some() {
+        let sentence = failure(report)?;
+        let lines = super::host_output::timeline(&report.run, first, verbose);
+        let mut seen = LeanSet::new();
+        let evidence = first.evidence.iter().skip(usize::from(speaks_for_itself(first)));
+        let evidence = evidence.filter(|line| seen.insert(*line)).cloned().collect();
+        let sentence = format!("{sentence} This violates the guarantee `{}`: {}", first.check, first.guarantee);
+        return Some(Cause { sentence, output: Vec::new(), lines, evidence });
+    }
     let record = subject.and_then(|subject| record(&report.run, subject, first.at_ns));
     let mut lines = record.map_or(Vec::new(), |(partition, offset)| of_record(report, partition, offset));
     let mut shows_violation = lines.iter().any(|line| line.is_violation);
@@ -414,7 +423,7 @@ fn names(checks: &LeanSet<&str>) -> String {
     }
 }
 
-fn fault_number(index: usize, of: usize) -> String {
+pub(super) fn fault_number(index: usize, of: usize) -> String {
     format!("fault {} of {of}", index + 1)
 }
 
@@ -441,7 +450,7 @@ fn before(report: &RunReport, first: &Violation, concern: &Concern<'_>) -> Vec<L
 }
 
 /// A violation as an event of its own, if it has a time.
-fn line_of(violation: &Violation) -> Option<Line> {
+pub(super) fn line_of(violation: &Violation) -> Option<Line> {
     let what = CheckInfo::find(&violation.check).map_or(violation.guarantee.as_str(), |check| check.failure);
     let at = Some(Duration::from_nanos(violation.at_ns?));
     Some(Line { at, text: what.to_owned(), note: violation.check.clone(), is_violation: true })

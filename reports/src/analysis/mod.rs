@@ -5,6 +5,7 @@ mod changes;
 pub(crate) mod failure;
 mod guests;
 pub(crate) mod harms;
+mod host_output;
 pub mod impact;
 mod kafka;
 pub(crate) mod states;
@@ -238,6 +239,7 @@ impl RunReport {
                 (None, None) => format!(" on {patched}Apache Kafka {}", kafka.version),
             }
         });
+        let broker = broker.or(self.run.system.as_ref().map(|file| format!(" on {file}")));
         format!("{}{}", self.scenario, broker.unwrap_or_default())
     }
 

@@ -67,6 +67,9 @@ pub struct RunRecord {
     /// `None` if our own broker ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kafka: Option<Kafka>,
+    /// The file that describes the brokers, if they are neither ours nor Apache Kafka. `guests` has their output.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub system: Option<String>,
     /// When `min.insync.replicas` of a partition changed, and its value before. `context` has the last value.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_min_isr: Vec<(Duration, TopicIdPartition, u32)>,

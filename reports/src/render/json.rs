@@ -76,6 +76,9 @@ pub fn run_json(report: &RunReport) -> Value {
     if let Some(guests) = &run.guests {
         json["guests"] = guests.json();
     }
+    if let Some(file) = &run.system {
+        json["system"] = json!(file);
+    }
     if let Some(kafka) = &run.kafka {
         json["kafka"] = kafka.json();
     }

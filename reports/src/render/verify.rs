@@ -37,6 +37,8 @@ pub enum Scope {
     Build,
     /// A build of Apache Kafka, for which the suite is small.
     ApacheKafka,
+    /// A broker that a file describes, of which only the responses are checked.
+    OtherBroker,
     /// Only a merge gives the verdict on the build.
     Shard,
     /// A build with the code of its baseline, which needs no run.
@@ -84,6 +86,9 @@ impl Verification {
             }
             "pass" if !self.campaign.kinds.is_empty() => {
                 "Each failure is old or accepted, and there is enough evidence."
+            }
+            "pass" if self.scope == Scope::OtherBroker => {
+                "No client saw a violation under the faults that this broker promises to survive."
             }
             "pass" => "This build can be released: no run failed, and there is enough evidence.",
             "inconclusive" => "There is too little evidence to release this build.",

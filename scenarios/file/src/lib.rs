@@ -46,6 +46,7 @@ pub use grammar::action::{
     ACTIONS, Action, ActionInfo, Cost, NemesisRule, Pool, STORE_ACTIONS, Step, Trigger, UPGRADE_ACTIONS,
 };
 pub use grammar::client_kind::ClientKind;
+pub use grammar::cluster::broker_system::{BrokerSystem, EncodedServices, MessageRate, Survives, SystemHost};
 pub use grammar::cluster::given_settings::{Given, UnknownSetting};
 pub use grammar::cluster::kafka_version::KafkaVersion;
 pub use grammar::cluster::software::{

@@ -6,8 +6,7 @@ extern crate scenarios_program;
 
 #[cfg(unix)]
 pub mod bench;
-#[cfg(unix)]
-mod broker_features;
+pub mod black_box;
 pub mod cluster;
 pub mod declared;
 pub mod faults;

@@ -116,16 +116,10 @@ impl RunSpec {
         }
         if let ClientSpec::Simulated(application) = &self.clients {
             std::fs::write(out.join(COMMAND_OPTIONS), application.options.without_secrets().encode())?;
-            std::fs::write(out.join(COMMAND_LOG), &run.log)?;
-            for member in application.members.iter().filter(|_| application.system.is_some()) {
-                let prefix = format!("{}: ", member.name);
-                let own: Vec<&[u8]> = run
-                    .log
-                    .split_inclusive(|byte| *byte == b'\n')
-                    .filter_map(|line| line.strip_prefix(prefix.as_bytes()))
-                    .collect();
-                std::fs::write(out.join(format!("service-{}.log", member.name)), own.concat())?;
-            }
+            let services = application.members.iter().filter(|_member| application.system.is_some());
+            save_output(&run.log, services.map(|member| &member.name), out)?;
+        } else if let Some(guests) = &run.report.run.guests {
+            save_output(&run.log, &guests.hosts, out)?;
         }
 
         // What shows it.
@@ -142,6 +136,17 @@ impl RunSpec {
         filter::folder(out, &[HISTORY, "all.log"])?;
         save_page(report, out)
     }
+}
+
+/// Writes what all simulated programs have printed, and a file with the lines of each of the `services`.
+fn save_output<'a>(log: &[u8], services: impl IntoIterator<Item = &'a String>, out: &Path) -> std::io::Result<()> {
+    std::fs::write(out.join(COMMAND_LOG), log)?;
+    for name in services {
+        let prefix = format!("{name}: ");
+        let own = log.split_inclusive(|byte| *byte == b'\n').filter_map(|line| line.strip_prefix(prefix.as_bytes()));
+        std::fs::write(out.join(format!("service-{name}.log")), Vec::from_iter(own).concat())?;
+    }
+    Ok(())
 }
 
 /// Writes the report for a browser and for a terminal.

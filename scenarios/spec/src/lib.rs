@@ -18,6 +18,7 @@ use broker_types::planted::Bug;
 use reports::RunReport;
 use scenarios_application::real_time::{Addresses, Service, serve};
 use scenarios_application::simulated::Application;
+use scenarios_application::simulated::brokers::SystemNodes;
 use scenarios_application::simulated::run;
 use scenarios_application::{Finished, Outside, Recording};
 use scenarios_file::{ClientKind, Scenario};
@@ -123,7 +124,7 @@ impl RunSpec {
         let with_reference = self.with_reference()?;
         let spec = with_reference.as_ref().unwrap_or(self);
         let mut finished = spec.grant_overtime(spec.run_as_it_is(options, ready)?, options)?;
-        if !matches!(self.clients, ClientSpec::Workloads) || self.scenario.cluster.software.apache.is_some() {
+        if !matches!(self.clients, ClientSpec::Workloads) || !self.scenario.cluster.software.is_built_in() {
             filter::report(&mut finished.report);
         }
         Ok(finished)
@@ -145,14 +146,20 @@ impl RunSpec {
             }
             _ => None,
         };
-        let software = node_software(&scenario.cluster.software, log, machine.clone());
+        let software = || node_software(&scenario.cluster.software, log, machine.clone());
 
         let mut finished = match &self.clients {
-            ClientSpec::Workloads => run_with(scenario, seed, options, software, Arc::new(Workloads)).into(),
-            ClientSpec::Simulated(application) => run::run(application, scenario, seed, options, software, &machine),
-            ClientSpec::RealTime(service) => serve(scenario, seed, options, software, Service::clone(service), ready)?,
+            ClientSpec::Workloads if let Some(system) = &scenario.cluster.software.system => {
+                SystemNodes::new(system, machine.clone()).run_scenario(scenario, seed, options)
+            }
+            ClientSpec::Workloads => run_with(scenario, seed, options, software(), Arc::new(Workloads)).into(),
+            ClientSpec::Simulated(application) => run::run(application, scenario, seed, options, software(), &machine),
+            ClientSpec::RealTime(service) => {
+                serve(scenario, seed, options, software(), Service::clone(service), ready)?
+            }
             ClientSpec::Recorded(recording) => {
-                run_with(scenario, seed, options, software, Outside::replay(Recording::clone(recording), until)).into()
+                let clients = Outside::replay(Recording::clone(recording), until);
+                run_with(scenario, seed, options, software(), clients).into()
             }
         };
         finished.report.reproduce = self.command();

@@ -1,8 +1,10 @@
 //! Turns the choice of a broker into the software that the nodes run.
 
 use scenarios_apache::{Apache, ApacheNodes};
+use scenarios_application::simulated::brokers::SystemNodes;
 use scenarios_file::{Action, Scenario, Software};
 use scenarios_host::machine::Machine;
+use scenarios_runner::black_box;
 use scenarios_runner::cluster::{NodeSoftware, OwnBroker};
 use std::fs::File;
 use std::sync::Arc;
@@ -11,12 +13,18 @@ use std::sync::Arc;
 pub fn node_software(choice: &Software, log: Option<File>, machine: Machine) -> Arc<dyn NodeSoftware> {
     match Apache::of(choice) {
         Some(kafka) => Arc::new(ApacheNodes::new(kafka, log, machine)),
+        None if let Some(system) = &choice.system => SystemNodes::new(system, machine),
         None => Arc::new(OwnBroker::new(choice.is_derived)),
     }
 }
 
 /// A sentence for each step and setting of a scenario that cannot work with this broker.
 pub fn refusals(choice: &Software, scenario: &Scenario) -> Vec<String> {
+    if let Some(system) = &choice.system {
+        let mut fitted = scenario.clone();
+        fitted.use_software(choice);
+        return black_box::refusals(system, &fitted);
+    }
     let mut all = node_software(choice, None, Machine::default()).refusals(scenario);
     if choice.apache.is_none() {
         all.extend(scenario.missing_features());

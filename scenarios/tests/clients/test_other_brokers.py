@@ -15,11 +15,15 @@ COPIES = "exactly-once processing"
 MINIMAL = ["--release", "2.3", "--without", "19,11,22"]
 
 
-@pytest.fixture(scope="module")
-def kfake(folder):
+def build_kfake(folder):
     build = ["go", "build", "-buildvcs=false", "-o", folder / "kfake"]
     subprocess.run(build, cwd=PROGRAMS / "kfake", env={**os.environ, "CGO_ENABLED": "0"}, check=True)
     return folder / "kfake"
+
+
+@pytest.fixture(scope="module")
+def kfake(folder):
+    return build_kfake(folder)
 
 
 def torture(kfake, folder, flags, *options):

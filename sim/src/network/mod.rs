@@ -212,6 +212,10 @@ impl NetworkCore {
         self.lock().add_host(id, name, ip);
     }
 
+    pub(crate) fn add_alias(&self, host: HostId, name: &str) {
+        self.lock().names.entry(name.to_owned()).or_insert(host);
+    }
+
     pub(crate) fn set_link(&self, from: HostId, to: HostId, config: LinkConfig) {
         if let Some(link) = self.lock().link(from, to) {
             link.config = config;

@@ -327,6 +327,11 @@ impl World {
         self.0.network.set_link(from, to, link);
     }
 
+    /// Lets connections reach a host under another name, unless that name is taken.
+    pub fn add_alias(&self, host: HostId, name: &str) {
+        self.0.network.add_alias(host, name);
+    }
+
     /// Installs a tap that inspects every write between hosts, in place of the previous tap.
     pub fn set_tap(&self, tap: Box<dyn NetworkTap>) {
         self.0.network.set_tap(Some(tap));

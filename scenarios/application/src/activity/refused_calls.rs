@@ -85,6 +85,11 @@ impl Notices {
         self.phrase(|notice, is_harmless| !is_harmless && !matches!(notice, Notice::Outside(_)))
     }
 
+    /// The limits of the simulation that a process has reached.
+    pub(crate) fn exceeded_limits(&self) -> Option<String> {
+        self.phrase(|notice, _| matches!(notice, Notice::Limit(_)))
+    }
+
     /// The absent features that some programs cannot do without. `output` is what the failed program has printed.
     pub(crate) fn lacks(&self, output: &str) -> Option<String> {
         // Go and Java probe for IPv6 at startup. The call fails before it names an address, so only the program's own

@@ -105,14 +105,18 @@ pub(super) struct Process {
 impl Process {
     /// SIGKILL ends the guest but not its host, so that its last requests still arrive, as they do from a kernel's buffers.
     pub(super) async fn run(mut self, program: Program) {
+        let end = self.run_to_end(&program).await;
+        self.mailbox.post(|mail| mail.ends.push((self.instance, end)));
+    }
+
+    pub(super) async fn run_to_end(&mut self, program: &Program) -> End {
         let (env, signals) = (self.env.clone(), self.signals.clone());
-        let mut guest = Box::pin(sim_guest::run(env, &program, &mut self));
-        let end = std::future::poll_fn(move |cx| match signals.poll(true, cx) {
+        let mut guest = Box::pin(sim_guest::run(env, program, self));
+        std::future::poll_fn(move |cx| match signals.poll(true, cx) {
             Poll::Ready(signal) => Poll::Ready(End::Signaled(signal)),
             Poll::Pending => guest.as_mut().poll(cx),
         })
-        .await;
-        self.mailbox.post(|mail| mail.ends.push((self.instance, end)));
+        .await
     }
 
     /// `None` for a connection of the check, which no fault hits.

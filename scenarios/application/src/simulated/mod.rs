@@ -5,6 +5,7 @@
 //! ends in the bridge, whose link continues it from the guest's host, so that faults of that host hit it.
 
 mod application;
+pub mod brokers;
 mod compose;
 mod environment;
 mod host_names;
@@ -27,7 +28,7 @@ pub use environment::read_disk;
 pub use images::resolve_images;
 pub use system::{System, read_system};
 
-use super::{Exit, Order, Output};
+use super::{Exit, Order, Output, Outside};
 use crate::activity::printed_output::Printing;
 use crate::connection::authentication::{Authenticator, MAX_CONNECTIONS};
 use crate::connection::link::Surroundings;
@@ -42,7 +43,7 @@ use instance::{Process, SIGKILL, Signals};
 use network::socket::{Dial, Socket};
 use rand_core::Rng;
 use setup::Prepared;
-use sim::{HostId, SimTime};
+use sim::{HostId, SimTime, World};
 use sim_guest::{End, Failure, Program, SharedVolumes, StartPeriod};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -158,7 +159,7 @@ impl Guests {
             let prepared = Prepared::load(path)
                 .map_err(|error| (0, format!("the result of the setup cannot be read: {error}")))?;
             application.machine.include(&prepared.seen);
-            take_over(around, &hosts, &prepared).map_or(Ok(()), Err)?;
+            take_over(&around.world, &around.outside, &hosts, &prepared).map_or(Ok(()), Err)?;
         }
 
         let (authenticator, listener) = admission(around, application).await.map_err(|why| (0, why))?;
@@ -342,11 +343,11 @@ async fn admission(around: &Surroundings, application: &Application) -> Result<(
 }
 
 /// Gives the hosts what their setups have left. Returns the index of a member whose setup has failed, and how.
-fn take_over(around: &Surroundings, hosts: &[HostId], prepared: &Prepared) -> Option<(usize, String)> {
-    let (mut activity, start) = (around.outside.activity(), checker::SimTime(0));
+fn take_over(world: &World, outside: &Outside, hosts: &[HostId], prepared: &Prepared) -> Option<(usize, String)> {
+    let (mut activity, start) = (outside.activity(), checker::SimTime(0));
     prepared.assertions.iter().for_each(|(writer, bytes)| activity.assertions.write(*writer, start, bytes));
     for (index, host) in hosts.iter().enumerate() {
-        environment::fill_disk(&around.world, *host, &prepared.disks[index]);
+        environment::fill_disk(world, *host, &prepared.disks[index]);
         activity.output.write(index, start, &prepared.outputs[index]);
         activity.output.end_line(index);
         activity.assertions.close(index, start);

@@ -1,11 +1,13 @@
 //! Reads the file of `--system`. Its errors quote no line, because a line can have a password.
 
+use super::brokers::BrokerKeys;
 use crate::services::container::Container;
 use crate::services::member::{Member, Role, in_shell};
 use crate::services::mount::{Kind, Mount};
 use broker_types::lean::{LeanMap, LeanSet};
 use scenarios_file::MAX_INSTANCES;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use std::num::{NonZeroU16, NonZeroU32};
 use std::path::Path;
 use toml::{Spanned, Value};
@@ -18,7 +20,7 @@ const RESERVED: [&str; 7] = ["admin", "application", "broker", "check", "clients
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct File {
+struct File<Kafka> {
     #[serde(default)]
     service: LeanMap<Spanned<String>, Service>,
     check: Option<Check>,
@@ -29,7 +31,7 @@ struct File {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "the table [kafka]")]
-struct Kafka {
+struct Addresses {
     addresses: Vec<String>,
 }
 
@@ -65,18 +67,44 @@ pub struct System {
 /// # Errors
 /// What is wrong with the file.
 pub fn read_system(path: &Path) -> Result<System, String> {
+    read(path, |text| Ok((parse(text)?, ()))).map(|(system, ())| system)
+}
+
+/// Reads a system whose services are the brokers and their dependencies.
+pub(super) fn read_brokers(path: &Path) -> Result<(System, BrokerKeys), String> {
+    // The simulation has no brokers of its own then.
+    let reserved = Vec::from_iter(RESERVED.into_iter().filter(|name| !["broker", "controller"].contains(name)));
+    read(path, |text| parse_with(text, &reserved).map(|(system, keys)| (system, Option::unwrap_or_default(keys))))
+}
+
+fn read<T>(path: &Path, parse: impl Fn(&str) -> Result<(System, T), String>) -> Result<(System, T), String> {
     let text = std::fs::File::open(path).and_then(|file| user_text::read_from(file, MAX_BYTES));
     let text = text.map_err(|error| error.to_string())?;
 
     // Its commands name files beside it.
     let folder = path.with_file_name(".").canonicalize().ok().filter(|_| path.is_file());
-    let mut system = parse(&text.replace("\r\n", "\n"))?;
+    let (mut system, rest) = parse(&text.replace("\r\n", "\n"))?;
     system.members.iter_mut().for_each(|member| member.folder.clone_from(&folder));
-    Ok(system)
+    Ok((system, rest))
 }
 
 fn parse(text: &str) -> Result<System, String> {
-    let file: File = toml::from_str(text).map_err(|error| {
+    let (mut system, kafka) = parse_with::<Addresses>(text, &RESERVED)?;
+    let addresses = kafka.map(|kafka| kafka.addresses).unwrap_or_default();
+    if addresses.len() > MAX_ADDRESSES {
+        return Err(format!("`kafka.addresses` has more than {MAX_ADDRESSES} entries"));
+    }
+    for (number, text) in (1..).zip(addresses) {
+        let address =
+            address(&text, &system.members).map_err(|why| format!("entry {number} of `kafka.addresses`: {why}"))?;
+        system.members.iter_mut().for_each(|member| member.brokers.push(address.clone()));
+    }
+    Ok(system)
+}
+
+/// Also returns the table `[kafka]`. No service may have a `reserved` name.
+fn parse_with<Kafka: DeserializeOwned>(text: &str, reserved: &[&str]) -> Result<(System, Option<Kafka>), String> {
+    let file: File<Kafka> = toml::from_str(text).map_err(|error| {
         let line =
             text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
         format!("line {line}: {}", error.message())
@@ -91,7 +119,8 @@ fn parse(text: &str) -> Result<System, String> {
 
     let mut members = Vec::new();
     for (name, service) in &services {
-        members.extend(service.members(name, &services).map_err(|why| format!("service `{name}`: {why}"))?);
+        let own = check_name(name, reserved).and_then(|()| service.members(name, &services));
+        members.extend(own.map_err(|why| format!("service `{name}`: {why}"))?);
     }
     if let Some(twice) = members
         .iter()
@@ -108,17 +137,8 @@ fn parse(text: &str) -> Result<System, String> {
         members.push(Member { environment, ..Member::of_check(&command) });
     }
 
-    let addresses = file.kafka.map(|kafka| kafka.addresses).unwrap_or_default();
-    if addresses.len() > MAX_ADDRESSES {
-        return Err(format!("`kafka.addresses` has more than {MAX_ADDRESSES} entries"));
-    }
-    for (number, text) in (1..).zip(addresses) {
-        let address = address(&text, &members).map_err(|why| format!("entry {number} of `kafka.addresses`: {why}"))?;
-        members.iter_mut().for_each(|member| member.brokers.push(address.clone()));
-    }
-
     let flags = file.flags.into_iter().map(|(key, value)| flag(key, value)).collect::<Result<_, _>>()?;
-    Ok(System { members, flags })
+    Ok((System { members, flags }, file.kafka))
 }
 
 fn flag(key: String, value: Value) -> Result<(String, Vec<String>), String> {
@@ -135,17 +155,21 @@ fn flag(key: String, value: Value) -> Result<(String, Vec<String>), String> {
     Ok((key, values))
 }
 
-/// The host and the port of a broker.
-fn address(text: &str, members: &[Member]) -> Result<(String, u16), String> {
+pub(super) fn host_and_port(text: &str) -> Result<(String, u16), &'static str> {
     const SHAPE: &str = "expected one host and its port, without a protocol: \"kafka:29092\"";
     let (host, port) = text.trim().split_once(':').ok_or(SHAPE)?;
     let (host, port) = (host.to_ascii_lowercase(), port.parse::<NonZeroU16>().or(Err(SHAPE))?.get());
     if !(1..=253).contains(&host.len())
         || !host.chars().all(|char| char.is_ascii_alphanumeric() || "._-".contains(char))
     {
-        return Err(SHAPE.to_owned());
+        return Err(SHAPE);
     }
+    Ok((host, port))
+}
 
+/// The host and the port of a broker.
+fn address(text: &str, members: &[Member]) -> Result<(String, u16), String> {
+    let (host, port) = host_and_port(text)?;
     let is_loopback = super::host_names::fixed_address(&host).is_some_and(|address| address.is_loopback());
     let has_it =
         |member: &&Member| member.name == host || member.is_called(&host) || is_loopback && member.port == Some(port);
@@ -161,7 +185,6 @@ impl Service {
     }
 
     fn members(&self, name: &String, all: &[(&String, &Service)]) -> Result<Vec<Member>, String> {
-        check_name(name)?;
         if let Some(unknown) = self.after.iter().find(|wanted| all.iter().all(|(name, _)| name != wanted)) {
             let known: Vec<&str> = all.iter().map(|(name, _)| name.as_str()).collect();
             return Err(format!("unknown service `{unknown}` in `after`; expected one of {}", known.join(", ")));
@@ -195,14 +218,14 @@ impl Service {
     }
 }
 
-fn check_name(name: &str) -> Result<(), String> {
+fn check_name(name: &str, reserved: &[&str]) -> Result<(), String> {
     let is_allowed = |char: char| char.is_ascii_lowercase() || char.is_ascii_digit() || "-_".contains(char);
     if !name.starts_with(char::is_alphabetic) || !name.chars().all(is_allowed) || name.len() > MAX_NAME {
         return Err(format!(
             "expected a name of at most {MAX_NAME} small letters, digits, `-` and `_`, with a letter first"
         ));
     }
-    match RESERVED.contains(&name.trim_end_matches(|char: char| char.is_ascii_digit() || char == '-')) {
+    match reserved.contains(&name.trim_end_matches(|char: char| char.is_ascii_digit() || char == '-')) {
         true => Err("the simulation uses that name itself; choose another one".to_owned()),
         false => Ok(()),
     }
@@ -212,7 +235,7 @@ fn check_name(name: &str) -> Result<(), String> {
 pub(super) fn host_name(service: &str) -> String {
     let plain = |char: char| if char.is_ascii_alphanumeric() || char == '_' { char.to_ascii_lowercase() } else { '-' };
     let name: String = service.chars().map(plain).collect();
-    if check_name(&name).is_ok() { name } else { format!("service-{name:.32}") }
+    if check_name(&name, &RESERVED).is_ok() { name } else { format!("service-{name:.32}") }
 }
 
 /// A line for a shell, or a list of arguments.

@@ -34,7 +34,7 @@ fn always(here: Record, there: Record) -> impl Fn(bool, u64) -> Record {
 }
 
 fn gate() -> KnownFailures {
-    KnownFailures { baseline: Some(Software { is_derived: true, apache: None }), ..KnownFailures::default() }
+    KnownFailures { baseline: Some(Software::built_in(true)), ..KnownFailures::default() }
 }
 
 fn summary(records: &[Record]) -> Summary {

@@ -37,6 +37,9 @@ pub struct Demands {
     /// The tested broker is Apache Kafka.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_apache_kafka: bool,
+    /// The guarantees that a broker lacks the features for. `None` unless a file describes that broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) untested: Option<Vec<String>>,
     /// The tested code is that of the baseline.
     pub is_unchanged: bool,
     /// What is tested.

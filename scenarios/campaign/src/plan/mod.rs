@@ -57,7 +57,7 @@ impl Named {
     }
 
     pub fn on(mut self, software: &Software) -> Self {
-        self.scenario.cluster.software = software.clone();
+        self.scenario.use_software(software);
         self
     }
 
@@ -135,7 +135,7 @@ pub struct Identity {
     /// [`Plan::settings`], each with the name of its scenario.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub compared: Vec<(String, String)>,
-    /// The version and the jars of Apache Kafka; empty for our broker.
+    /// See [`Software::identity`].
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub kafka: String,
     /// Those of a patch, or since a baseline.

@@ -158,6 +158,9 @@ pub(super) fn earlier(scenario: &Scenario) -> Vec<Scenario> {
 
 /// Smaller clusters. Steps that name a removed node get the last one that remains.
 pub(super) fn fewer_nodes(scenario: &Scenario) -> Vec<Scenario> {
+    if scenario.cluster.software.system.is_some() {
+        return Vec::new();
+    }
     let (brokers, controllers) = (scenario.cluster.brokers, scenario.cluster.controllers);
     let below = |count: u32| [1, 3, count.saturating_sub(1)].into_iter().filter(move |one| (1..count).contains(one));
     let quorums = below(controllers).filter(|fewer| fewer % 2 == 1).map(|fewer| (brokers, fewer));

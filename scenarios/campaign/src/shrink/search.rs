@@ -96,7 +96,8 @@ fn objections(scenario: &Scenario) -> usize {
 impl Search<'_> {
     fn reduce_everything(&mut self) {
         // This comes first: unless losses are allowed, removing a setting could replace the bug by a documented loss.
-        if self.best.scenario.expect.allowed != scenarios_file::Allowed::Counted {
+        let has_own_nodes = self.best.scenario.cluster.software.system.is_none();
+        if has_own_nodes && self.best.scenario.expect.allowed != scenarios_file::Allowed::Counted {
             let mut lenient = self.best.scenario.clone();
             lenient.expect.allowed = scenarios_file::Allowed::Counted;
             self.adopt_if(&[lenient], 1, |outcome| {
@@ -212,7 +213,7 @@ impl Search<'_> {
         // An edit goes through a file, which does not name the broker.
         let mut candidates = candidates.to_vec();
         for one in &mut candidates {
-            one.cluster.software.clone_from(&self.best.scenario.cluster.software);
+            one.use_software(&self.best.scenario.cluster.software);
         }
         let (mut indexes, mut attempts) = (Vec::new(), Vec::new());
         for (index, scenario) in candidates.iter().enumerate().filter(|(_, scenario)| self.can_run(scenario)) {

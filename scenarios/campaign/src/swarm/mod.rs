@@ -33,6 +33,7 @@ pub(crate) mod faults;
 mod features;
 mod grammar;
 mod mutations;
+mod other_brokers;
 mod random;
 mod safety;
 pub(crate) mod software;

@@ -101,6 +101,9 @@ pub fn can_keep(software: &Software, kept: &Config) -> bool {
 
 /// The scenario of the swarm for a seed: the first draw that this broker can run with the `kept` settings.
 pub fn draw_for(software: &Software, kept: &Config, seed: u64) -> Scenario {
+    if let Some(system) = &software.system {
+        return super::other_brokers::draw(software, system, seed);
+    }
     let is_small = software.apache.is_some() && Dice::new(seed, "size").percent(SMALL_CHANCE);
     let own_seed = |nth: u64| if nth == 0 { seed } else { xxh3_64_with_seed(&nth.to_le_bytes(), seed) };
     let storms = if stress::is_drawn(seed) && kept.is_empty() { MAX_STORMS } else { 0 };
@@ -126,8 +129,7 @@ mod tests {
     fn kafkas_own_validation_accepts_the_settings_of_200_draws() {
         let version = std::env::var("KAFKA_VERSION").unwrap_or("4.3.1".to_owned());
         let kafka = Apache::find(&version, &Tuning::default()).unwrap().0;
-        let (software, folder) =
-            (Software { apache: Some(kafka.clone()), is_derived: true }, tempfile::tempdir().unwrap());
+        let (software, folder) = (Software::of_apache(kafka.clone()), tempfile::tempdir().unwrap());
         // Small draws are some of these, but the search for them is slow in a debug build.
         let draws = (5000..MAX_DRAWS)
             .filter_map(|seed| Some((seed, adapt(&software, &Config::new(), crate::swarm::draw(seed), seed)?)));

@@ -12,8 +12,8 @@ pub(crate) struct RetypedArgs {
     /// The SASL users of the recorded run. Pass them again, because a run's folder stores no passwords.
     #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = UserParser)]
     pub(crate) users: Vec<broker_security::TestUser>,
-    /// The Apache Kafka that the recorded run used. For safety, this choice is never read from the run's folder.
-    #[arg(long, value_name = "VERSION|DIR")]
+    /// The broker that the recorded run used. For safety, this choice is never read from the run's folder.
+    #[arg(long, value_name = "VERSION|DIR|FILE")]
     pub(crate) kafka: Option<String>,
     #[command(flatten)]
     tuning: TuningArgs,

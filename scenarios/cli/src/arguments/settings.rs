@@ -2,7 +2,12 @@
 
 use super::apache_kafka::TuningArgs;
 use clap::Args;
-use std::path::PathBuf;
+use scenarios_file::ClientKind;
+use scenarios_program::{Error, Result};
+use std::path::{Path, PathBuf};
+
+/// The extensions of a system file and of a Compose file.
+const SYSTEM_FILES: [&str; 4] = ["toml", "yaml", "yml", "json"];
 
 /// Settings and limits of the runs of a scenario.
 #[derive(Args, Debug, Clone, Default)]
@@ -33,9 +38,10 @@ pub(crate) struct SettingArgs {
 /// The broker that the nodes run.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct BrokerArgs {
-    /// Runs Apache Kafka instead of the built-in broker. Accepts a version such as 4.3.1, which Maven downloads, or the
-    /// folder of a distribution or of a built checkout. Requires Java and Linux on x86-64.
-    #[arg(long, value_name = "VERSION|DIR")]
+    /// Runs another broker instead of the built-in one, on Linux on x86-64. For Apache Kafka, which needs Java, give a
+    /// version such as 4.3.1, which Maven downloads, or the folder of a distribution or of a built checkout. For any
+    /// other broker, give the system file or the Compose file that describes it.
+    #[arg(long, value_name = "VERSION|DIR|FILE")]
     pub(crate) kafka: Option<String>,
     /// Starts a fresh JVM for each Apache Kafka node instead of copying a warmed-up JVM. This is slower, and the same
     /// seed produces a different run.
@@ -46,4 +52,27 @@ pub(crate) struct BrokerArgs {
     /// Checks the built-in broker from its files and network traffic alone, in the same way as Apache Kafka.
     #[arg(long, conflicts_with = "kafka")]
     pub(crate) derive_facts: bool,
+}
+
+impl BrokerArgs {
+    /// The value of `--kafka`, if it names the file of a system.
+    pub(crate) fn system(&self) -> Option<&str> {
+        let is_file = |path: &Path| {
+            let has_extension = path.extension().is_some_and(|end| SYSTEM_FILES.iter().any(|known| end == *known));
+            has_extension && !path.is_dir()
+        };
+        self.kafka.as_deref().filter(|given| is_file(given.as_ref()))
+    }
+
+    /// Refuses the first of these flags that is given, if a file describes the broker.
+    pub(crate) fn refuse_with_system(&self, flags: &[(bool, &str)]) -> Result<()> {
+        match self.system().and(flags.iter().find(|(is_given, _)| *is_given)) {
+            Some((_, flag)) => Err(Error::Usage(format!("`--kafka FILE` cannot be combined with {flag}"))),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn client_kind(&self) -> ClientKind {
+        if self.system().is_some() { ClientKind::OwnWithServices } else { ClientKind::Own }
+    }
 }

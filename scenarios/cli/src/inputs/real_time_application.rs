@@ -67,6 +67,7 @@ impl Request<'_> {
         if settings.broker.kafka.is_some() || settings.broker.derive_facts {
             return Err(Error::usage("--kafka and --derive-facts do not apply in real time; use `run` or `hunt`"));
         }
+        settings.broker.refuse_with_system(&[(true, "an application")])?;
         let settings = if self.is_hunt { Settings::read_for_hunt(settings, None) } else { Settings::read(settings) };
         settings?.apply(self.scenario.unwrap_or("serve"), &mut scenario, None)?;
 

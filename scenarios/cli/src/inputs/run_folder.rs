@@ -51,6 +51,8 @@ pub(crate) struct Recorded {
     has_forced_switch: bool,
     /// The object `kafka` of its results; null for our broker.
     kafka: Value,
+    /// The file that described its brokers, and what they depended on.
+    system: Option<(String, Inputs)>,
 }
 
 /// Where the files of a run are.
@@ -171,7 +173,13 @@ impl Recorded {
             StoredClients::Recorded => (ClientSpec::Recorded(read_recording(folder)?.into()), None),
         };
 
-        let kind = guests.as_ref().map_or(clients.kind(), |(options, _)| ClientKind::Guests(options.instances));
+        let inputs = || serde_json::from_value(results["guests"]["inputs"].clone()).unwrap_or_default();
+        let system = text("system").map(|file| (file.to_owned(), inputs()));
+        let kind = match &guests {
+            Some((options, _)) => ClientKind::Guests(options.instances),
+            None if system.is_some() => ClientKind::OwnWithServices,
+            None => clients.kind(),
+        };
         let packed = folder.bundle.map(|_| open(folder, SCENARIO)).transpose()?;
         let file =
             packed.as_ref().map_or(folder.path.join(SCENARIO), sim_guest::path_of_open).to_string_lossy().into_owned();
@@ -203,6 +211,7 @@ impl Recorded {
             fingerprint,
             checkpoints: read_checkpoints(&read_text(folder, CHECKPOINTS)?),
             kafka: results["kafka"].clone(),
+            system,
             guests,
             has_forced_switch: results["guests"]["repeatable"] == false,
         })
@@ -236,6 +245,7 @@ impl Recorded {
         let kafka = self.kafka["version"]
             .as_str()
             .map(|version| format!(" --kafka {}{}", quote(version), tuning_flags(&self.kafka)));
+        let kafka = kafka.or(self.system.as_ref().map(|(file, _)| format!(" --kafka {}", quote(file))));
         let command = self.guests.as_ref().map(|(options, inputs)| options.typed(&inputs.command));
         format!(
             "{} {verb} {}{}{}",
@@ -267,6 +277,9 @@ impl Recorded {
     /// # Errors
     /// Without `--kafka`, the error has the line to type.
     pub(crate) fn broker(&self, (verb, folder): (&str, &Path), typed: BrokerArgs) -> Result<BrokerArgs> {
+        if self.system.is_some() && typed.system().is_none() {
+            return Err(self.ask_to_type("the brokers of this run only start if you name their file", (verb, folder)));
+        }
         if !self.kafka["version"].is_string() || typed.kafka.is_some() {
             return Ok(BrokerArgs {
                 derive_facts: self.spec.scenario.cluster.software.is_derived,
@@ -294,7 +307,7 @@ impl Recorded {
     }
 
     pub(crate) fn use_software(&mut self, software: Software) {
-        self.spec.scenario.cluster.software = software;
+        self.spec.scenario.use_software(&software);
     }
 
     fn changes_of_kafka(&self, later: &RunReport) -> Vec<String> {
@@ -323,6 +336,10 @@ impl Recorded {
     /// Why a later run of guests can differ from the recorded one, in phrases. `of_machine` are those that a replay could not restore.
     pub(crate) fn causes(&self, later: &RunReport, of_machine: Option<Vec<String>>) -> Vec<String> {
         let mut causes = self.changes_of_kafka(later);
+        if let Some(((_, inputs), later)) = self.system.as_ref().zip(later.run.guests.as_ref()) {
+            causes.extend(inputs.changes(&later.inputs));
+            causes.extend((self.has_forced_switch || later.has_forced_switch).then(|| FORCED.to_owned()));
+        }
         let Some(((options, inputs), later)) = self.guests.as_ref().zip(later.run.guests.as_ref()) else {
             return [causes, of_machine.unwrap_or_default()].concat();
         };
@@ -410,6 +427,10 @@ impl Recorded {
     pub(crate) fn run_unchanged(&self, folder: &Path, capture: Option<PathBuf>) -> Result<RunReport> {
         if self.guests.is_some() {
             let why = "this needs the run's command again, which only `trial replay FOLDER -- COMMAND` starts";
+            return Err(Error::Usage(format!("{}: {why}", folder.display())));
+        }
+        if self.system.is_some() {
+            let why = "this needs the run's brokers again, which only `trial replay FOLDER --kafka FILE` starts";
             return Err(Error::Usage(format!("{}: {why}", folder.display())));
         }
         if !self.kafka.is_null() {

@@ -9,19 +9,15 @@ use std::path::Path;
 
 /// Finds a scenario in the catalog, or reads it from a file.
 ///
-/// A file builds on the cluster that `--config` has `described`.
-pub(crate) fn load_scenario(named: &str, described: Option<&str>, color: bool) -> Result<Loaded> {
-    load(ClientKind::Own, named, described, color)
-}
-
 pub(crate) fn load_scenario_for(clients: ClientKind, named: &str, color: bool) -> Result<Loaded> {
-    load(clients, named, None, color)
+    load_scenario(clients, named, None, color)
 }
 
-fn load(clients: ClientKind, named: &str, described: Option<&str>, color: bool) -> Result<Loaded> {
+/// A file builds on the cluster that `--config` has `described`.
+pub(crate) fn load_scenario(clients: ClientKind, named: &str, described: Option<&str>, color: bool) -> Result<Loaded> {
     if !is_file(named) {
         if let Some(mut found) = scenarios_file::find(named) {
-            if clients != ClientKind::Own {
+            if !clients.are_workloads() {
                 found.scenario.expect.forbid_losses();
             }
             return checked(found, color);

@@ -1,8 +1,9 @@
 //! `--set`, `--config`, `--max-memory` and `--kafka`.
 
 use crate::arguments::{BrokerArgs, SettingArgs};
+use broker_types::OneLine;
 use scenarios_apache::{Apache, Unavailable};
-use scenarios_application::simulated::{Application, resolve};
+use scenarios_application::simulated::{Application, brokers, resolve};
 use scenarios_campaign::sources::objections;
 use scenarios_file::{Bytes, Config, KafkaVersion, MAX_FILE_BYTES, Overrides, Scenario, Software, Tuning};
 use scenarios_host::machine::Machine;
@@ -39,6 +40,12 @@ impl Settings {
     }
 
     fn read_into(mut overrides: Overrides, args: &SettingArgs, application: Option<&Application>) -> Result<Self> {
+        args.broker.refuse_with_system(&[
+            (application.is_some(), "an application"),
+            (!args.config.is_empty(), "--config"),
+            (!args.set.is_empty(), "--set"),
+            (!args.crash_at_change.is_empty(), "--crash-at-change"),
+        ])?;
         add_assignments(&mut overrides, args)?;
         let mut flags = Vec::from_iter(args.set.iter().flat_map(|assignment| ["--set".to_owned(), assignment.clone()]));
         overrides.add_topics(application.map_or(&[], |application| &application.compose.topics));
@@ -120,7 +127,7 @@ impl Settings {
                 file for your topics, or pass only the settings of the nodes";
             return Err(refuse(named, &[why.to_owned()], Error::InvalidFile));
         }
-        scenario.cluster.software = self.software.clone();
+        scenario.use_software(&self.software);
         scenario.run.fail_fast &= !self.run_to_end;
         scenario.add_crashes_at_change(&self.crashes_at_change);
         if self.overrides.kept_by_swarm().is_some() && is_swarm(named) {
@@ -214,7 +221,13 @@ pub(crate) fn software(args: &BrokerArgs) -> Result<Software> {
 }
 
 pub(crate) fn software_on(machine: &Machine, args: &BrokerArgs) -> Result<Software> {
-    let Some(given) = &args.kafka else { return Ok(Software { is_derived: args.derive_facts, apache: None }) };
+    let Some(given) = &args.kafka else { return Ok(Software::built_in(args.derive_facts)) };
+    if let Some(file) = args.system() {
+        let flags = Tuning::from(args.tuning.clone()).flags();
+        let tuned = flags.first().map_or("", String::as_str);
+        args.refuse_with_system(&[(!tuned.is_empty(), tuned), (args.cold_jvm, "--cold-jvm")])?;
+        return brokers::describe(file).map_err(|why| Error::InvalidFile(format!("{}: {why}", OneLine(file))));
+    }
     software_of(given, &args.tuning.clone().into(), args.cold_jvm, machine)
         .map_err(|error| unavailable("--kafka", error))
 }
@@ -230,7 +243,7 @@ pub(crate) fn software_of(
     machine: &Machine,
 ) -> Result<Software, Unavailable> {
     let kafka = Apache::find(given, tuning)?;
-    Ok(Software { is_derived: true, apache: Some(if is_cold { kafka } else { kafka.warmed(machine) }.0) })
+    Ok(Software::of_apache(if is_cold { kafka } else { kafka.warmed(machine) }.0))
 }
 
 fn is_built_in(named: &str) -> bool {

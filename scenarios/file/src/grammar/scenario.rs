@@ -95,7 +95,7 @@ impl Scenario {
 
     /// The model that the file states, or the one that real servers have if the nodes stand for such servers.
     pub(crate) fn chosen_disk_model(&self) -> Option<DiskModel> {
-        let is_real = self.cluster.software.apache.is_some() || self.cluster.kafka_version.is_some();
+        let is_real = !self.cluster.software.is_built_in() || self.cluster.kafka_version.is_some();
         self.disk.model.or(is_real.then_some(DiskModel::Ordered))
     }
 

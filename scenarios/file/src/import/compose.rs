@@ -24,6 +24,9 @@ pub struct Project {
     #[serde(default)]
     pub secrets: Table<FileSource>,
     include: Option<Value>,
+    /// The description of the brokers, for `--kafka`.
+    #[serde(rename = "x-trial")]
+    pub trial: Option<Value>,
 }
 
 #[derive(Default, Deserialize)]

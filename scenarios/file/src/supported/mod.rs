@@ -43,16 +43,16 @@ pub fn check_supported_for(
 pub(crate) fn check_layers(clients: ClientKind, layers: &Layers, scenario: &Scenario) -> Result<(), Diagnostics> {
     let mut found = find_unsupported(scenario);
     match clients {
-        ClientKind::Own => found.extend(needs_outside_clients(scenario)),
+        ClientKind::Own | ClientKind::OwnWithServices => found.extend(needs_outside_clients(scenario)),
         ClientKind::Outside | ClientKind::Running => found.extend(needs_guests(scenario, 0)),
         ClientKind::Guests(instances) => found.extend(needs_guests(scenario, instances)),
     }
-    if !matches!(clients, ClientKind::Guests(_)) {
+    if !matches!(clients, ClientKind::Guests(_) | ClientKind::OwnWithServices) {
         for (index, step) in scenario.steps.iter().enumerate().filter(|(_, step)| step.needs_services()) {
             let error = Diagnostic::new(DiagnosticKind::Unsupported, None, "this step needs services");
             found.push((
                 vec![At::Key("step"), At::Item(index), At::Key(step.action.word())],
-                error.help("run this file with `trial run FILE --system FILE`"),
+                error.help("run this file with `trial run FILE --system FILE`, or with `--kafka FILE`"),
             ));
         }
     }

@@ -154,6 +154,8 @@ pub struct BridgeMailbox {
     pub is_calm: bool,
     /// The application's check is due, so all faults have to end, and no step may fire any more.
     pub ends_faults: bool,
+    /// See [`scenarios_file::BrokerSystem::versions`]. `None` until such a system is ready.
+    pub api_versions: Option<BTreeMap<i16, i16>>,
     /// The scenario that runs.
     pub scenario: Scenario,
     /// The steps that the runner has taken on, each with the time from which its `at` counts.

@@ -168,6 +168,10 @@ impl Shared {
         self.with(|inner| look(&inner.view))
     }
 
+    pub(crate) fn follow_response(&self, lookup: state::advertised::Lookup, response: &broker_wire::Response) {
+        self.with(|inner| inner.view.follow_response(lookup, response));
+    }
+
     pub fn settings<T>(&self, act: impl FnOnce(&mut state::topic_settings::Settings) -> T) -> T {
         self.with(|inner| act(&mut inner.settings))
     }
@@ -448,13 +452,20 @@ impl Cluster {
         let cluster_id = Uuid::draw(|| cluster_id.next_u64()).to_string();
         let mut hosts = BTreeMap::new();
         for node in scenario.cluster.node_ids() {
-            let host = world.add_node(&node_name(node), Arc::new(|_, _| Box::pin(async {})));
+            let given = scenario.cluster.software.system.as_ref().map(|system| system.broker(node));
+            let name = given.map_or_else(|| node_name(node), |given| given.name.clone());
+            let host = world.add_node(&name, Arc::new(|_, _| Box::pin(async {})));
             hosts.insert(node, host);
+            if let Some(given) = given {
+                given.aliases.iter().for_each(|alias| world.add_alias(host, alias));
+                let names = given.aliases.iter().cloned().chain([name, world.ip(host).to_string()]);
+                shared.with(|inner| inner.view.advertised.hosts.extend(names.map(|name| (name, node))));
+            }
             state::events::watch_disk(&world, shared.clone(), node, host);
         }
 
         let voters = scenario.cluster.controller_ids().map(|node| (node, hosts[&node])).collect();
-        let inbox = (!shared.behavior().reports_facts()).then(derived::Inbox::default);
+        let inbox = shared.behavior().has_derived_facts().then(derived::Inbox::default);
         let boot = Arc::new(Boot {
             inbox: inbox.clone(),
             world: world.clone(),
@@ -649,7 +660,10 @@ pub fn refused_by_nodes(scenario: &Scenario) -> Option<broker_node::ConfigError>
 /// `bootstrap.servers` of a scenario.
 #[must_use]
 pub fn bootstrap(scenario: &Scenario) -> Vec<(String, u16)> {
-    scenario.cluster.broker_ids().map(|id| (node_name(id), BROKER_PORT)).collect()
+    match &scenario.cluster.software.system {
+        Some(system) => system.brokers.iter().map(|broker| (broker.name.clone(), broker.port)).collect(),
+        None => scenario.cluster.broker_ids().map(|id| (node_name(id), BROKER_PORT)).collect(),
+    }
 }
 
 /// Passes the observations of one process on to the trace, the judge and the view.

@@ -17,7 +17,8 @@ impl Faults<'_> {
         let is_for_workloads = |mailbox: &mut BridgeMailbox| {
             !mailbox.scenario.workloads.is_empty() && !OUTSIDE_ACTIONS.contains(&step.kind.word())
         };
-        if self.cluster.shared.mailbox(|mailbox| mailbox.ports.is_empty() || is_for_workloads(mailbox)) {
+        let has_no_programs = |mailbox: &BridgeMailbox| mailbox.ports.is_empty() && mailbox.instances.is_empty();
+        if self.cluster.shared.mailbox(|mailbox| has_no_programs(mailbox) || is_for_workloads(mailbox)) {
             return false;
         }
         let now = self.cluster.world.now();

@@ -56,7 +56,16 @@ struct Inner {
     /// The newest id of each topic that clients got metadata of.
     topics: LeanMap<TopicName, TopicId>,
     polling: Vec<checker::PollingSpan>,
+    members: MemberNotes,
     partition_lists: checker::PartitionLists,
+}
+
+/// What the members of groups report about themselves. See the fields of the same names in [`checker::Context`].
+#[derive(Clone, Default)]
+pub(crate) struct MemberNotes {
+    pub(crate) slow_polls: Vec<(SessionId, SimTime)>,
+    pub(crate) skipped: Vec<(String, String, std::ops::Range<broker_types::Offset>)>,
+    pub(crate) kept_positions: Vec<(String, TopicIdPartition, broker_types::Offset)>,
 }
 
 /// A record that is being sent, with enough data to recognize it when it is read.
@@ -351,6 +360,17 @@ impl Recorder {
     /// Gives access to the periods in which consumers have polled.
     pub(crate) fn polling<T>(&self, act: impl FnOnce(&mut Vec<checker::PollingSpan>) -> T) -> T {
         self.with(|inner| act(&mut inner.polling))
+    }
+
+    pub(crate) fn note_member(&self, add: impl FnOnce(&mut MemberNotes)) {
+        self.with(|inner| add(&mut inner.members));
+    }
+
+    /// Adds what the clients have reported besides their operations.
+    pub(crate) fn complete(&self, context: checker::Context) -> checker::Context {
+        let (polling, members) = self.with(|inner| (inner.polling.clone(), inner.members.clone()));
+        let MemberNotes { slow_polls, skipped, kept_positions } = members;
+        checker::Context { polling, slow_polls, skipped, kept_positions, ..context }
     }
 
     /// The number of acknowledged records and of records returned to consumers.

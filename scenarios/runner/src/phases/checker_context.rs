@@ -41,7 +41,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule, behavior: &Behav
         coordinator_timers: coordinator_timers(scenario),
         quorum_fetch_timeout: Some(Duration::from_millis(millis(scenario, "controller.quorum.fetch.timeout.ms", 2000))),
         recovery_timers: Some(time_limits::recovery_timers(scenario)),
-        conserved_total: total(scenario),
+        conserved_total: conserved_total(scenario),
         transaction_version: transaction_version(scenario, behavior),
         ..Context::default()
     }
@@ -106,7 +106,7 @@ fn transaction_version(scenario: &Scenario, behavior: &Behavior) -> TransactionV
 }
 
 /// The sum of all balances, if clients move tokens between accounts.
-fn total(scenario: &Scenario) -> Option<i64> {
+pub(crate) fn conserved_total(scenario: &Scenario) -> Option<i64> {
     let banks = scenario.workloads.iter().filter_map(|workload| match workload {
         Workload::Transfer(transfer) => Some(transfer.total()),
         _ => None,

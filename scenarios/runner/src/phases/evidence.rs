@@ -39,6 +39,8 @@ pub(super) struct Evidence {
 pub(super) struct Notes {
     pub(super) recorder: Recorder,
     pub(super) shared: Arc<Shared>,
+    /// Only for a run without a judge, which otherwise has the context.
+    pub(super) context: Context,
     pub(super) faults: Vec<FaultLine>,
     pub(super) expected_by: Option<CheckResult>,
     /// The status of the deadlines, steps and nemeses whose outcome is known.
@@ -51,8 +53,12 @@ pub(super) struct Notes {
 impl Notes {
     pub(super) fn new(context: Context, software: Arc<dyn NodeSoftware>) -> Self {
         let shared = Shared::with_software(WhiteBox::new(context), software);
+        if shared.behavior().is_black_box() {
+            drop(shared.take_judge());
+        }
         Notes {
             recorder: Recorder::default(),
+            context: Context::default(),
             shared,
             faults: Vec::new(),
             expected_by: None,
@@ -77,23 +83,14 @@ impl Notes {
         });
         end.clients = shared.members.len() as u64 + producers.sum::<u64>();
         end.client_failures = shared.client_failures();
-        let judge = shared.take_judge().expect("taken once");
+        let judge = shared.take_judge();
         for failure in &mut end.client_failures {
-            failure.was_disturbed |= is_disturbed(scenario, &faults, failure) && judge.can_follow_from_fault(failure);
+            failure.was_disturbed |= is_disturbed(scenario, &faults, failure)
+                && judge.as_ref().is_none_or(|judge| judge.can_follow_from_fault(failure));
         }
-        let context = Context {
-            ledger: Some(judge.ledger()),
-            lineage: Some(judge.lineage()),
-            excuses: Some(judge.excuses()),
-            idle_below: judge.idle_offsets(),
-            final_reads_reached_end: read,
-            polling: recorder.polling(|spans| spans.clone()),
-            progress: super::waiting::client_deadlines::limits(scenario)
-                .ok()
-                .map(|limits| checker::ProgressLimits { calm: judge.calm_spans(), ..limits }),
-            ..judge.context().clone()
-        };
-        let mut checks = judge.finish(&end);
+        let context = judge.as_ref().map_or_else(|| self.context.clone(), |judge| context_of(judge, scenario));
+        let context = recorder.complete(Context { final_reads_reached_end: read, ..context });
+        let mut checks = judge.map(|judge| judge.finish(&end)).unwrap_or_default();
         checks.extend(checker::converged(&end, &context));
         checks.extend(expected_by);
         Evidence {
@@ -131,6 +128,20 @@ impl Evidence {
         let why = self.shared.unreadable().or(why);
         self.context.incomplete.clone_from(&why);
         Evidence { stuck: why, ..self }
+    }
+}
+
+/// The judge's context, with all that it has learned from the nodes.
+fn context_of(judge: &WhiteBox, scenario: &Scenario) -> Context {
+    Context {
+        ledger: Some(judge.ledger()),
+        lineage: Some(judge.lineage()),
+        excuses: Some(judge.excuses()),
+        idle_below: judge.idle_offsets(),
+        progress: super::waiting::client_deadlines::limits(scenario)
+            .ok()
+            .map(|limits| checker::ProgressLimits { calm: judge.calm_spans(), ..limits }),
+        ..judge.context().clone()
     }
 }
 

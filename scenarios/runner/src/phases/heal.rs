@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long clients go on after the last fault, so that whatever needs a new record to make progress gets one.
-const LAST_TRAFFIC: Duration = Duration::from_millis(500);
+pub(super) const LAST_TRAFFIC: Duration = Duration::from_millis(500);
 /// How long replicas may make no progress in a cluster that has not recovered.
 const AFTER_FAILED_RECOVERY: Duration = Duration::from_secs(20);
 /// How often the state of the cluster is checked.

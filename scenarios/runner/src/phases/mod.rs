@@ -3,8 +3,10 @@
 //! A run is a sequence of phases, each a function from the result of the phase before it: [`boot`] starts the nodes and
 //! creates the topics; [`traffic`] lets clients work while faults happen; [`heal`] ends the faults and waits until all
 //! replicas are in sync; [`final_checks`] reads and compares everything once more. These phases run in a simulated world.
-//! [`outcome`] judges the evidence that they return.
+//! [`outcome`] judges the evidence that they return. A broker that shows only its responses has the phases of
+//! [`black_box`] in place of the first, the third and the fourth.
 
+mod black_box;
 mod boot;
 mod checker_context;
 mod clients;
@@ -21,6 +23,7 @@ mod waiting;
 mod traffic;
 
 pub use crate::scenario_size::requests_of;
+pub(crate) use checker_context::conserved_total;
 pub use clients::{Clients, Judged, Seen};
 pub use options::thread_cpu;
 pub use options::{Observer, Options, Overtime, Phase, Status};
@@ -106,7 +109,7 @@ pub fn run_with(
         }
         let setup = boot::start_nodes(world, run_scenario, &run_options, &run_clients, run_notes);
         run_options.observer.iter().for_each(|observer| observer.begin(&setup.cluster.world, &setup.scene.shared));
-        let evidence = if setup.cluster.inbox.is_none() && !setup.scenario.run.fail_fast {
+        let evidence = if setup.scene.shared.behavior().reports_facts() && !setup.scenario.run.fail_fast {
             phases(&setup, &*run_clients, schedule).await
         } else {
             select(Box::pin(phases(&setup, &*run_clients, schedule)), Box::pin(until_cut_off(&setup)))
@@ -156,6 +159,9 @@ async fn until_cut_off(setup: &Setup) -> Evidence {
 }
 
 async fn phases(setup: &Setup, clients: &dyn Clients, schedule: Schedule) -> Evidence {
+    if setup.scene.shared.behavior().is_black_box() {
+        return Box::pin(black_box::phases(setup, clients, schedule)).await;
+    }
     if let Err(not_ready) = boot::create_topics(setup).await {
         return not_ready.evidence(&setup.scenario, &setup.notes(), setup.scene.now());
     }

@@ -37,7 +37,9 @@ impl<'a> Traffic<'a> {
             cluster.world.start(*host);
         }
 
-        let targets = scene.shared.mailbox(|mailbox| [&clients[..], &mailbox.hosts()].concat());
+        // Beside the workloads, the only simulated programs are brokers and their dependencies.
+        let programs = scene.shared.mailbox(|mailbox| mailbox.hosts());
+        let targets = if setup.clients_follow_scenario { clients.clone() } else { [&clients[..], &programs].concat() };
         let faults = Faults::new(cluster, scene, admin.clone(), schedule, zero, targets);
         Traffic { setup, faults, conditions: scenario.expect.by.iter().peekable() }
     }

@@ -1,9 +1,10 @@
 //! What the clients do to the cluster.
 
-use crate::broker_features::{BrokerFeatures, Feature};
+use crate::black_box::features::{BrokerFeatures, Feature};
 use clap::ValueEnum;
 use scenarios_file::{
-    Consume, GroupMembership, Isolation, ListAppend, Produce, Rate, Scenario, Topic, Transfer, Transform, Workload,
+    ConfigValue, Consume, GroupMembership, Isolation, ListAppend, Produce, Rate, Scenario, Topic, Transfer, Transform,
+    Workload,
 };
 
 /// The number of partitions of each topic, if the cluster lets a client choose it.
@@ -34,7 +35,7 @@ pub(super) fn supported(chosen: &[Kind], features: &BrokerFeatures) -> Result<(V
     );
     let mut kinds = Vec::new();
     for kind in if chosen.is_empty() { Kind::value_variants() } else { chosen } {
-        match parts(*kind, "").1.iter().find_map(|workload| features.lacks(Feature::needed_by(workload)?)) {
+        match parts(*kind, "").1.iter().flat_map(Feature::needed_by).find_map(|feature| features.lacks(feature)) {
             None => kinds.push(*kind),
             Some(why) if !chosen.is_empty() => return Err(format!("the chosen workloads cannot test {why}")),
             Some(why) => untested.push(why),
@@ -52,6 +53,11 @@ pub(super) fn scenario(kinds: &[Kind], prefix: &str, replication_factor: u32) ->
         let (topics, workloads) = parts(*kind, prefix);
         scenario.topics.extend(topics.iter().map(|name| Topic::new(name, PARTITIONS, replication_factor)));
         scenario.workloads.extend(workloads);
+    }
+    // Some brokers refuse this setting, and one replica does not need it.
+    for topic in scenario.topics.iter_mut().filter(|topic| topic.replication_factor > 1) {
+        let min_isr = ConfigValue::Integer(i64::from(replication_factor) - 1);
+        topic.config.insert("min.insync.replicas".to_owned(), min_isr);
     }
     scenario.omit_timers();
     scenario

@@ -3,6 +3,7 @@
 mod access;
 mod admin_churn;
 mod admin_requests;
+pub(crate) mod canaries;
 mod consumers;
 mod custom;
 pub(crate) mod fresh_clients;

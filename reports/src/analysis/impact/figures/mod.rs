@@ -33,6 +33,9 @@ impl Impact {
     /// `entries` has what only the caller can know.
     #[must_use]
     pub fn new(run: &RunRecord, facts: &Facts, harmed: &[Harmed], mut entries: Vec<Entry>) -> Self {
+        if run.system.is_some() {
+            return Impact::of_records(run, harmed);
+        }
         let sends = sends::by_topic(run);
         entries.extend(records::entries(run, harmed));
         entries.extend(errors::entries(run, facts));
@@ -58,6 +61,20 @@ impl Impact {
         implied::mark(&mut impact.entries);
         severity::sort(&mut impact.entries);
         doubts::add(&mut impact, run, facts, &sends);
+        impact
+    }
+
+    /// For a broker whose inside is unknown. It has only the harm that the history shows, and no cause or fix.
+    fn of_records(run: &RunRecord, harmed: &[Harmed]) -> Self {
+        let is_counted = |kind: Kind| matches!(kind, Kind::Lost | Kind::WrittenTwice);
+        let entries = records::entries(run, harmed).into_iter().filter(|entry| is_counted(entry.kind));
+        let entries = entries.map(|entry| Entry { causes: Vec::new(), ..entry });
+        let mut impact = Impact { entries: entries.collect(), lost_sends: lost_sends(harmed), ..Impact::default() };
+        severity::sort(&mut impact.entries);
+
+        let is_complete = run.context.incomplete.is_none();
+        let unmeasured = Kind::ALL.iter().filter(|kind| !is_complete || !is_counted(**kind));
+        unmeasured.for_each(|kind| impact.mark_unmeasured(*kind));
         impact
     }
 

@@ -65,6 +65,13 @@ impl<'a> Plan<'a> {
         Ok(Plan { resolved, roles, selection })
     }
 
+    /// For a project whose own brokers are tested. All its services run.
+    pub(super) fn of_brokers(resolved: &'a Resolved) -> Result<Self, String> {
+        let roles = resolved.project.services.keys().map(|name| (name.as_str(), ServiceRole::Application)).collect();
+        let selection = selection::select(&resolved.project, &roles, Choice::default())?;
+        Ok(Plan { resolved, roles, selection })
+    }
+
     fn brokers(&self) -> Brokers<'_> {
         let brokers = self.roles.iter().filter_map(|(name, role)| match role {
             ServiceRole::Broker(broker) => Some((*name, broker)),

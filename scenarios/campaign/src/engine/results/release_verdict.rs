@@ -88,6 +88,7 @@ impl Parts {
         let scope = match plan.shard.1 {
             _ if self.demands.is_unchanged => Scope::Unchanged,
             1 if self.demands.is_apache_kafka => Scope::ApacheKafka,
+            1 if self.demands.untested.is_some() => Scope::OtherBroker,
             1 => Scope::Build,
             _ => Scope::Shard,
         };
@@ -96,6 +97,8 @@ impl Parts {
             let reason = format!("This broker cannot run {} of the set.", counted(self.demands.left_out, "scenario"));
             campaign.require([Runs.skipped("scenarios", &reason)]);
         }
+        let untested = self.demands.untested.iter().flatten();
+        campaign.require(untested.map(|what| Coverage.skipped(what, &format!("Not tested: {what}."))));
         campaign.require(self.of_leaks());
         campaign.require(self.demands.is_unchanged.then(|| Coverage.held("same-bytecode", 1)));
 
@@ -112,7 +115,7 @@ impl Parts {
         // A new failure ends the runs, so what they then lack is no news.
         if !is_final(campaign.exit_code()) {
             campaign.require(runs.into_iter().chain(summary.requirements_of_plan(plan)));
-            if matches!(scope, Scope::Build | Scope::ApacheKafka) {
+            if matches!(scope, Scope::Build | Scope::ApacheKafka | Scope::OtherBroker) {
                 campaign.require(self.of_changes(changes.as_ref()));
                 self.add_idle_checks(plan, summary, &mut campaign);
             }

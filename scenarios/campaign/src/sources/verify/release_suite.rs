@@ -12,11 +12,13 @@ use crate::baseline::KnownBug;
 use crate::engine::Source;
 use crate::plan::{Demands, Identity, Named, Part, interleaved, seed_of};
 use crate::record::Record;
+use crate::sources::can_run_on;
 use crate::sources::corpus::Search;
 use crate::swarm;
 use broker_types::planted::Bug;
 use scenarios_application::Finished;
 use scenarios_file::{CatalogEntry, Software, kept_names};
+use scenarios_runner::black_box;
 use scenarios_spec::RunSpec;
 use std::collections::BTreeMap;
 use std::io;
@@ -31,10 +33,13 @@ const COSTS: &str = include_str!("../../../../catalog/release/costs.txt");
 const WORK: u64 = 20_000;
 /// The scenarios that reach the most states for their cost, best first. `cargo xtask order` writes the list.
 const FIRST: &str = include_str!("../../../../catalog/release/first.txt");
-/// The runs that must be equal in two processes: on our broker, and on Apache Kafka.
+/// The runs that must be equal in two processes: on our broker, and on any other.
 const COMPARED: [usize; 2] = [10, 3];
 /// No kept scenario has an upgrade. These draws find a failure of one in ten with a probability of 95 %.
 const UPGRADE_DRAWS: usize = 30;
+/// The generated scenarios for a broker that a file describes. They find a failure of one in 30 with a probability of
+/// 96 %.
+const SYSTEM_DRAWS: usize = 100;
 /// The runs with a corpus on our broker.
 const CORPUS_RUNS: u64 = 300;
 const RETRIES: u64 = 3;
@@ -116,6 +121,12 @@ fn on_own_broker(campaign: u64) -> Runs {
     runs
 }
 
+/// The generated scenarios come first, because they are shorter and also hit the dependencies.
+fn on_system() -> Runs {
+    let written = catalog().into_iter().map(|(_, name)| (Part::Catalog, name));
+    of_part(Part::Swarm, [swarm::NAME; SYSTEM_DRAWS]).into_iter().chain(written).collect()
+}
+
 fn for_upgrade() -> Runs {
     let has_upgrade = |name: &str| {
         scenarios_file::find(name).is_some_and(|loaded| loaded.scenario.actions().any(|action| action.is_upgrade()))
@@ -134,6 +145,7 @@ impl ReleaseSuite {
             None => kafka::Order::default(),
         };
         let mut runs = match &software.apache {
+            None if software.system.is_some() => on_system(),
             None => on_own_broker(campaign),
             Some(_) if software.has_upgrade() => for_upgrade(),
             Some(_) => of_part(Part::Catalog, order.names()),
@@ -147,10 +159,10 @@ impl ReleaseSuite {
             });
         }
         let all = scenarios.len();
-        scenarios.retain(|_, named| named.is_swarm() || scenarios_spec::refusals(software, &named.scenario).is_empty());
+        scenarios.retain(|_, named| named.is_swarm() || can_run_on(software, &named.scenario));
         runs.retain(|(_, name)| scenarios.contains_key(name));
 
-        let compared = COMPARED[usize::from(software.apache.is_some())];
+        let compared = COMPARED[usize::from(!software.is_built_in())];
         let sample = runs.iter().step_by((runs.len() / compared).max(1)).take(compared).map(|(_, name)| name);
         runs.extend(of_part(Part::Determinism, sample));
         if software.apache.is_some() && !software.has_upgrade() {
@@ -201,6 +213,7 @@ impl ReleaseSuite {
             removed_places: self.removed.as_ref().map(|removed| removed.places.clone()).unwrap_or_default(),
             needs_all_changes: self.needs_all_changes,
             is_apache_kafka: self.software.apache.is_some(),
+            untested: self.software.system.as_deref().map(black_box::untested),
             is_unchanged: self.is_unchanged,
             build: self.build.clone(),
         }

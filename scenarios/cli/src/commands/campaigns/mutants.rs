@@ -113,7 +113,7 @@ fn scenarios(args: &MutantsArgs, settings: &Settings, common: &Common) -> Result
 
     let mut all: Vec<Named> = Vec::new();
     for named in &args.scenarios {
-        let mut scenario = load_scenario(named, None, common.is_colored())?.scenario;
+        let mut scenario = load_scenario(scenarios_file::ClientKind::Own, named, None, common.is_colored())?.scenario;
         settings.apply(named, &mut scenario, None)?;
         if all.iter().all(|earlier| earlier.named != *named) {
             all.push(Named::for_broker(named, scenario));
@@ -156,6 +156,7 @@ pub(crate) fn mutants(args: &MutantsArgs, common: &Common) -> Result<()> {
     if args.broker.kafka.is_none() || tuning.no_agent || tuning.upgrade_to.is_some() {
         return Err(Error::usage("`mutants` needs --kafka, and takes neither --no-agent nor --upgrade-to"));
     }
+    args.broker.refuse_with_system(&[(true, "`mutants`")])?;
     let mut given = SettingArgs { broker: args.broker.clone(), ..SettingArgs::default() };
     let named = given.broker.tuning.mutant.replace(NO_MUTANT.to_owned());
     let settings = Settings::read(&given)?;

@@ -18,6 +18,8 @@ use std::time::Duration;
 
 /// The time for shrinking without `--time`, because the whole suite takes only a few minutes.
 const SHRINK_TIME: Duration = Duration::from_secs(60);
+/// The same for a broker that a file describes, each of whose runs takes seconds.
+const SYSTEM_SHRINK_TIME: Duration = Duration::from_secs(300);
 
 #[derive(Args, Debug, Clone)]
 pub(crate) struct VerifyArgs {
@@ -47,13 +49,22 @@ fn parse_limit_or_none(text: &str) -> Result<Option<Duration>, String> {
 }
 
 pub(crate) fn verify(mut args: VerifyArgs, common: &Common) -> Result<Requirements> {
+    args.broker.refuse_with_system(&[
+        (args.baseline.version.is_some(), "--baseline"),
+        (args.bug.is_some(), "--bug"),
+        (args.corpus.is_some(), "--corpus"),
+        (args.all_changes, "--all-changes"),
+    ])?;
     known_failures::watch_changes(&args.baseline, &mut args.broker);
     let baseline = args.baseline.version.as_ref();
     let is_unchanged = is_unchanged(&args);
     let mut broker = BrokerArgs { cold_jvm: args.broker.cold_jvm || is_unchanged, ..args.broker.clone() };
 
     // Shards must agree on their runs, so none may use the index of branches that its machine has recorded.
-    let has_index = args.campaign.shard.is_none() && !is_unchanged && broker.tuning.upgrade_to.is_none();
+    let has_index = args.campaign.shard.is_none()
+        && !is_unchanged
+        && broker.tuning.upgrade_to.is_none()
+        && broker.system().is_none();
     let indexed = if has_index { baseline.or(broker.kafka.as_ref()).cloned() } else { None };
     broker.tuning.record_branches |= baseline.is_some() && indexed.as_deref().is_some_and(Index::is_missing_for);
 
@@ -72,6 +83,7 @@ pub(crate) fn verify(mut args: VerifyArgs, common: &Common) -> Result<Requiremen
         suite.watch_removed_conditions(software);
     }
     let tested = software.apache.iter().map(|_| format!(", for Apache Kafka {}", software.identity()));
+    let tested = tested.chain(software.system.iter().map(|_| format!(", for {}", software.identity())));
     let against = known_failures.baseline.iter().map(|baseline| format!(", against {}", baseline.identity()));
     suite.build = [build].into_iter().chain(tested).chain(against).collect();
     suite.needs_all_changes = args.all_changes;
@@ -82,8 +94,12 @@ pub(crate) fn verify(mut args: VerifyArgs, common: &Common) -> Result<Requiremen
     let plan = Plan { runs, bug: suite.bug, ..args.campaign.plan(suite.scenarios()) };
     let mut options = args.campaign.options(args.time, true, known_failures, common);
     if args.time.is_none() {
-        // On Apache Kafka, a few candidates cost as much as the verdict.
-        options.shrink_time = options.shrink_time.and(broker.kafka.is_none().then_some(SHRINK_TIME));
+        options.shrink_time = options.shrink_time.and(match &software {
+            // On Apache Kafka, a few candidates cost as much as the verdict.
+            Software { apache: Some(_), .. } => None,
+            Software { system: Some(_), .. } => Some(SYSTEM_SHRINK_TIME),
+            _ => Some(SHRINK_TIME),
+        });
     }
     Campaign { plan, source: Arc::new(suite), options }.run()
 }

@@ -66,7 +66,7 @@ pub(crate) fn pack(args: &PackArgs, common: &Common) -> Result<()> {
     let folder = &*folder_of(&args.run);
     let recorded = Recorded::load(folder)?;
     if !folder.join(MACHINE).exists() {
-        let why = "its run had no simulated command and no Apache Kafka, or an older build wrote it";
+        let why = "only the run of a simulated command or of Apache Kafka has one, unless an older build wrote it";
         return Err(Error::Usage(format!("{} has no {MACHINE}, so there is nothing to pack: {why}", folder.display())));
     }
     if args.out.symlink_metadata().is_ok() {

@@ -89,10 +89,16 @@ pub(crate) fn load_or_draw(
         let kept = settings.kept_by_swarm()?.cloned().unwrap_or_default();
         return Ok(swarm::load(swarm::draw_for(&settings.software, &kept, seed.unwrap_or_else(random_seed))));
     }
-    load_scenario(named, settings.description().as_deref(), colored)
+    load_scenario(settings.software.client_kind(), named, settings.description().as_deref(), colored)
 }
 
 pub(crate) fn run(args: &RunArgs, common: &Common) -> Result<Requirements> {
+    args.settings.broker.refuse_with_system(&[
+        (args.bug.is_some(), "--bug"),
+        (args.log.is_some(), "--log"),
+        (args.from_wire, "--from-wire"),
+        (args.crash_point.is_some(), "--crash-point"),
+    ])?;
     let application = simulated_application::optional(&args.simulation)?.map(Arc::new);
     let settings = Settings::read_for(&args.settings, application.as_deref())?;
     if settings.software.apache.is_some() && (args.bug.is_some() || args.log.is_some()) {
@@ -122,7 +128,7 @@ pub(crate) fn run(args: &RunArgs, common: &Common) -> Result<Requirements> {
 
     let scenario = &spec.scenario;
     let out = if args.no_files { PathBuf::new() } else { new_folder(args.out.as_deref(), &scenario.name, seed)? };
-    let has_guest_logs = !args.no_files && (application.is_some() || settings.software.apache.is_some());
+    let has_guest_logs = !args.no_files && (application.is_some() || !settings.software.is_built_in());
     if has_guest_logs {
         // The line that a hunt prints reads the scenario from the folder that was just replaced. It must still work after Ctrl+C.
         let _ = spec.save_scenario(&out);

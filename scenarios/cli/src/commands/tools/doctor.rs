@@ -53,7 +53,7 @@ pub(crate) fn doctor(args: &DoctorArgs, common: &Common) -> Result<Requirements>
         }
         false => args.scenarios.clone(),
     };
-    let scenarios = select(&names, None, common.is_colored())?;
+    let scenarios = select(scenarios_file::ClientKind::Own, &names, None, common.is_colored())?;
     let canaries = sim::determinism::canaries();
     let no_guests = sim_guest::probe().err();
     let text = common.format == Format::Text;

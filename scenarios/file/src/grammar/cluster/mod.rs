@@ -1,5 +1,6 @@
 //! Nodes and topics.
 
+pub(crate) mod broker_system;
 pub(crate) mod given_settings;
 pub(crate) mod kafka_version;
 pub(crate) mod software;

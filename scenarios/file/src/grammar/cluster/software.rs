@@ -14,6 +14,8 @@ pub const NO_MUTANT: &str = "none";
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Software {
     pub apache: Option<Arc<Installation>>,
+    /// Any other Kafka-compatible broker.
+    pub system: Option<Arc<crate::BrokerSystem>>,
     /// The judge gets its facts from files and messages, as it always does for Apache Kafka.
     pub is_derived: bool,
 }
@@ -131,6 +133,15 @@ fn as_value(path: &str) -> String {
 }
 
 impl Software {
+    /// Our broker. With `is_derived`, its own reports are ignored.
+    pub fn built_in(is_derived: bool) -> Self {
+        Software { is_derived, ..Software::default() }
+    }
+
+    pub fn of_apache(kafka: Arc<Installation>) -> Self {
+        Software { apache: Some(kafka), system: None, is_derived: true }
+    }
+
     /// The arguments that give another `trial run` the same broker.
     pub fn flags(&self) -> Vec<String> {
         match &self.apache {
@@ -143,12 +154,26 @@ impl Software {
                     .chain(kafka.tuning.flags())
                     .collect()
             }
+            None if let Some(system) = &self.system => vec!["--kafka".to_owned(), as_value(&system.given)],
             None => self.is_derived.then(|| "--derive-facts".to_owned()).into_iter().collect(),
         }
     }
 
-    /// Tells builds of Apache Kafka apart. Empty for our broker.
+    /// Whether the nodes run our broker inside this program, and not as simulated processes.
+    pub fn is_built_in(&self) -> bool {
+        self.apache.is_none() && self.system.is_none()
+    }
+
+    /// The clients for which a scenario with workloads is read.
+    pub fn client_kind(&self) -> crate::ClientKind {
+        if self.system.is_some() { crate::ClientKind::OwnWithServices } else { crate::ClientKind::Own }
+    }
+
+    /// Tells builds of Apache Kafka and of other brokers apart. Empty for our broker.
     pub fn identity(&self) -> String {
+        if let Some(system) = &self.system {
+            return format!("{} with the programs {}", system.given, system.digest);
+        }
         let Some(first) = &self.apache else { return String::new() };
         let jars = |kafka: &Arc<Installation>| {
             format!(

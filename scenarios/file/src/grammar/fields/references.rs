@@ -88,7 +88,7 @@ impl<'a> References<'a> {
                 }
                 Reference::Group(group) => self.check_group(value, group),
                 Reference::Written(topic) => {
-                    if self.clients == ClientKind::Own && !workloads.iter().any(|workload| writes(workload, topic)) {
+                    if self.clients.are_workloads() && !workloads.iter().any(|workload| writes(workload, topic)) {
                         let message = format!("no workload writes to topic `{}`", suggestions::shortened(topic));
                         value.contradicts(message, "name the topic of a producer");
                     }
@@ -141,7 +141,7 @@ impl<'a> References<'a> {
 
     fn check_group(&self, value: &Value<'a>, group: &str) {
         let groups = self.groups.borrow();
-        if self.clients != ClientKind::Own || groups.iter().any(|known| known == group) {
+        if !self.clients.are_workloads() || groups.iter().any(|known| known == group) {
             return;
         }
         let help = if groups.is_empty() {

@@ -85,7 +85,7 @@ impl Cluster {
             faults: self.requests.clone(),
             capture,
             sample: self.shared.sample(),
-            judged: Some((streams, Grants::of(self))),
+            judged: (!self.shared.behavior().is_black_box()).then(|| (streams, Grants::of(self))),
             inbox: self.inbox.clone(),
             ..Watcher::default()
         }));

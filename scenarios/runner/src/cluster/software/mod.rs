@@ -113,6 +113,39 @@ pub struct Behavior {
 }
 
 impl Behavior {
+    /// Of a broker of which nothing is known but its responses.
+    pub const BLACK_BOX: Behavior = Behavior {
+        name: "this broker",
+        insights: &[Insight::History],
+        probes: None,
+        unpromised_checks: &[],
+        unpromised_rules: &[],
+        transaction_version: 2,
+        has_eligible_leaders: false,
+        reserved_bytes: 0,
+        default_linger_ms: None,
+        fetch_backoffs: 1,
+        logs_failures: false,
+        fails_late: false,
+        has_known_timers: false,
+        has_known_answers: false,
+        can_replace_reassignment: false,
+        extends_like_partition_0: false,
+        pre_votes_in_own_epoch: false,
+        measures_idle_time: false,
+        deletes_groups_with_topics: false,
+        has_planted_bugs: false,
+        has_known_bugs: false,
+    };
+
+    pub(crate) fn is_black_box(&self) -> bool {
+        self.insights == [Insight::History]
+    }
+
+    pub(crate) fn has_derived_facts(&self) -> bool {
+        !self.reports_facts() && !self.is_black_box()
+    }
+
     /// Whether nodes tell the judge what they do. Otherwise, facts are derived from their files and messages.
     pub(crate) fn reports_facts(&self) -> bool {
         self.insights.contains(&Insight::Memory)

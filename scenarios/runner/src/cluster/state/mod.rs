@@ -1,5 +1,6 @@
 //! The state of a running cluster as its nodes report it: roles, topics, settings, and the events that faults wait for.
 
+pub(crate) mod advertised;
 pub mod events;
 pub(crate) mod layout;
 pub(crate) mod situations;

@@ -107,6 +107,7 @@ pub struct View {
     /// When the newest process of each node started, and `metadata_end` at that time.
     pub(crate) starts: LeanMap<NodeId, (sim::SimTime, Offset)>,
     pub(crate) awaited: Events,
+    pub(crate) advertised: super::advertised::Advertised,
     /// See [`reports::RunRecord::node_errors`].
     pub errors: BTreeMap<NodeId, (Duration, String)>,
     /// The newest producer id of each transactional id.
@@ -148,6 +149,11 @@ impl View {
     #[must_use]
     pub fn topic_id(&self, name: &str) -> Option<TopicId> {
         self.ids.get(name).copied()
+    }
+
+    pub(super) fn add_topic(&mut self, id: TopicId, name: &str) {
+        self.names.insert(id, name.to_owned());
+        self.ids.insert(name.to_owned(), id);
     }
 
     /// `orders-0`; without a known name, the topic's id and the partition.
@@ -227,6 +233,9 @@ impl View {
     /// The broker that coordinates a group or a transactional id.
     #[must_use]
     pub fn coordinator(&self, kind: CoordinatorKind, name: &str) -> Option<NodeId> {
+        if !self.advertised.hosts.is_empty() {
+            return self.advertised.coordinators.get(&(kind, name.to_owned())).copied();
+        }
         let topic = kind.topic();
         let partitions = i32::try_from(self.partition_count(topic)).ok()?;
         let partition = broker_core::coordinator::partition_of(name, partitions);

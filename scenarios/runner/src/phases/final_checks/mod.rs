@@ -10,19 +10,18 @@ use super::heal::Recovery;
 use super::options::Phase;
 use super::setup::Setup;
 use crate::cluster::{Cluster, end_state, have_same_partitions, metadata_ends};
-use crate::history::{Sending, digest, moment, outcome, value_bytes};
+use crate::history::moment;
 use crate::partition_rules;
 use crate::rounds::in_rounds;
-use crate::workloads::{self, ProducerIds};
-use broker_client::{Acks, Producer, ProducerConfig, Record};
-use broker_types::{Mark, NodeId, Offset, TopicId, TopicIdPartition, TopicName, TopicPartition, WallTime};
-use bytes::Bytes;
-use checker::{Awaited, Canary, Convergence, EndState, Idle, Outcome};
+use crate::workloads;
+use crate::workloads::canaries::{self, Destination};
+use broker_client::{Acks, ProducerConfig};
+use broker_types::{Mark, NodeId, Offset, TopicIdPartition, TopicName, TopicPartition, WallTime};
+use checker::{Canary, Convergence, EndState, Idle};
 use fresh_start::FreshStart;
 use groups::GroupResults;
 use read_committed::{ReadablePartitions, has_transactions, wait_for_timeouts};
 use scenarios_file::{Isolation, Topic};
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -135,66 +134,26 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
 
 /// Sends one record with acks=all to each of these partitions, to show that the cluster works.
 async fn send_canaries(setup: &Setup, topics: &[Topic], is_wanted: impl Fn(&TopicPartition) -> bool) -> Vec<Canary> {
-    let (scene, admin) = (&setup.scene, &setup.admin);
-    let client = scene.client(admin.clone(), "canary");
-    let delivery_timeout = setup.extended(Duration::from_secs(30));
-    let config = ProducerConfig { delivery_timeout, acks: Acks::All, ..ProducerConfig::default() };
-    let producer = Producer::new(&client, config);
-    let session = scene.recorder.session();
-    let ids = RefCell::new(ProducerIds::new(scene, session));
-    let mut wanted = Vec::new();
+    let scene = &setup.scene;
+    let mut destinations = Vec::new();
     for topic in topics {
         let name = TopicName::from(topic.name.as_str());
-        let Some(topic_id) = scene.shared.view(|view| view.topic_id(&topic.name)) else { continue };
-        // A compacted topic refuses records without keys.
+        let Some(id) = scene.shared.view(|view| view.topic_id(&topic.name)) else { continue };
         let needs_key =
             !setup.clients_follow_scenario || partition_rules::may_be_compacted(&setup.scenario, &topic.name);
         // A step may have added some.
         let count = scene.shared.view(|view| view.partition_count(&topic.name));
         let partitions = (0..).take(count).map(|partition| TopicPartition { topic: name.clone(), partition });
-        wanted.extend(partitions.filter(&is_wanted).map(|partition| (partition, topic_id, needs_key)));
+        destinations.extend(partitions.filter(&is_wanted).map(|partition| Destination {
+            partition,
+            topic: id,
+            needs_key,
+        }));
     }
 
-    let send = async |(TopicPartition { topic, partition }, topic_id, needs_key): &(TopicPartition, TopicId, bool)| {
-        let key = needs_key.then(|| Bytes::from("canary"));
-        let value = scene.recorder.value();
-        let bytes = value_bytes(value, 32);
-        let timestamp = admin.wall().0;
-        let sending = Sending {
-            partition: TopicIdPartition { topic: *topic_id, partition: *partition },
-            value,
-            digest: digest(key.as_deref(), Some(&bytes), timestamp, std::iter::empty()),
-            acks: checker::Acks::All,
-            idempotent: true,
-        };
-        let op = scene.recorder.send(session, scene.now(), sending);
-        scene.recorder.keyed(op, key.as_deref(), false);
-        let delivery = producer.send(Record {
-            topic: topic.clone(),
-            partition: Some(*partition),
-            timestamp,
-            key,
-            value: Some(bytes),
-            headers: Vec::new(),
-        });
-        let what = format!("produce to {topic}-{partition}");
-        let awaited = Awaited { partition: Some(sending.partition), ..Awaited::default() };
-        let delivered = delivery.await;
-        ids.borrow_mut().update(scene, &producer);
-        match delivered {
-            Ok(metadata) => {
-                scene.recorder.sent(op, scene.now(), Outcome::Ok, metadata.offset, None);
-                scene.shared.acked(sending.partition);
-                Canary { what, error: None, code: None, awaited }
-            }
-            Err(error) => {
-                let code = error.code.name().to_owned();
-                scene.recorder.sent(op, scene.now(), outcome(error.outcome), None, Some(code.clone()));
-                Canary { what, error: Some(code), code: Some(error.code), awaited }
-            }
-        }
-    };
-    in_rounds(&wanted, &send).await
+    let delivery_timeout = setup.extended(Duration::from_secs(30));
+    let config = ProducerConfig { delivery_timeout, acks: Acks::All, ..ProducerConfig::default() };
+    canaries::send(scene, &setup.admin, &destinations, config).await
 }
 
 /// Reads a topic again. Returns the partitions that were read to their end.

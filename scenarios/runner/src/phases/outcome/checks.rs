@@ -82,9 +82,12 @@ pub(super) fn check_run(
     let (of_history, harmed) = checker::check_history_and_count(&history, &evidence.context);
     checks.extend(of_history);
     clear_unreliable(&mut checks, evidence);
+    let behavior = evidence.shared.behavior();
+    // The checks of a broker's inside are about Kafka's design, which another broker need not have.
+    checks.retain(|check| !behavior.is_black_box() || behavior.turns_off(&check.id).is_none());
     checks.push(no_panic(panics));
     let failures = evidence.shared.take_failures();
-    let logs_failures = evidence.shared.behavior().logs_failures;
+    let logs_failures = behavior.logs_failures;
     let (of_failures, tolerated) = judge_failures(&failures, &evidence.faults, logs_failures);
     checks.extend(of_failures);
 

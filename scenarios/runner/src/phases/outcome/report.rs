@@ -72,6 +72,7 @@ pub(super) fn assemble(
         disconnections: shared.mailbox(|mailbox| std::mem::take(&mut mailbox.disconnections)),
         former_min_isr: shared.settings(|settings| std::mem::take(&mut settings.former_min_isr)),
         voters: scenario.cluster.controller_ids().collect(),
+        system: scenario.cluster.software.system.as_ref().map(|system| system.given.clone()),
         traffic,
         scenery: scenery(scenario),
         ..RunRecord::default()
@@ -94,6 +95,11 @@ pub(super) fn assemble(
         report.notes.assume(assumption);
     }
     report.impact = Some(impact);
+
+    if behavior.is_black_box() {
+        // What is known about Kafka and our broker says nothing about another one.
+        return report.known.clear();
+    }
 
     // These explanations are more specific than a list of similar bugs.
     let of_limit = reports::known_limit(report).map(|limit| format!("The hanging transaction is known. {limit}"));

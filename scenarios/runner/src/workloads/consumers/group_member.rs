@@ -200,7 +200,7 @@ impl<'a> Member<'a> {
         self.scene.recorder.revoked(self.session, now, now, group, &std::mem::take(&mut self.revoking));
         if self.env.mono().since(self.polled_at.0) >= self.max_poll_interval {
             self.was_slow = true;
-            self.scene.shared.judge(|judge| judge.context_mut().slow_polls.push((self.session, self.polled_at.1)));
+            self.scene.recorder.note_member(|notes| notes.slow_polls.push((self.session, self.polled_at.1)));
         }
         let polled = self.consumer.poll(POLL).await;
         self.polled_at = (self.env.mono(), self.scene.now());
@@ -237,11 +237,11 @@ impl<'a> Member<'a> {
                 }
                 ConsumerEvent::Positioned { partition, from, to } => {
                     let skipped = (group.to_string(), partition.to_string(), from.unwrap_or_default()..*to);
-                    self.scene.shared.judge(|judge| judge.context_mut().skipped.push(skipped));
+                    self.scene.recorder.note_member(|notes| notes.skipped.push(skipped));
                 }
                 ConsumerEvent::TopicReplaced { partition, position } => {
                     let kept = (group.to_string(), *partition, *position);
-                    self.scene.shared.judge(|judge| judge.context_mut().kept_positions.push(kept));
+                    self.scene.recorder.note_member(|notes| notes.kept_positions.push(kept));
                 }
                 ConsumerEvent::Truncated { .. } | ConsumerEvent::Failed(_) => {}
             }

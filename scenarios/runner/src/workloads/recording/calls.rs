@@ -2,6 +2,7 @@
 
 use super::error_codes::{Expected, Replies};
 use super::share_calls;
+use crate::cluster::state::advertised::Lookup;
 use crate::workloads::Scene;
 use broker_client::ResponseListener;
 use broker_types::lean::LeanMap;
@@ -27,6 +28,7 @@ pub(crate) fn listener(
     host: Option<String>,
 ) -> impl Fn(NodeId, &Request, bool) -> Option<ResponseListener> + Send + Sync {
     let routes = scene.shared.sample().and(host.clone()).map(super::routes::Routes::new);
+    let follows_responses = scene.shared.view(|view| !view.advertised.hosts.is_empty());
     let client = Arc::new((scene, client_id, Replies::default(), host, routes));
     // The positions in the fetch session with each broker.
     let sessions: Mutex<LeanMap<NodeId, LeanMap<_, _>>> = Mutex::default();
@@ -68,9 +70,13 @@ pub(crate) fn listener(
             routes.sent(&client.0, broker, request, positions);
         }
         let rack = if let Request::Fetch(body) = request { body.rack_id.as_str().to_owned() } else { String::new() };
+        let lookup = if follows_responses { Lookup::of(request) } else { None };
         Some(Box::new(move |result: Result<&Response, WaitEnd>| {
             let response = result.ok();
             let (scene, client_id, replies, host, routes) = &*client;
+            if let Some((lookup, response)) = lookup.zip(response) {
+                scene.shared.follow_response(lookup, response);
+            }
             let call = Call { broker, sent, ended: scene.now() };
             let reply = replies.complete(scene, call.broker, expected, response);
             if let Some((host, waiting)) = host.as_ref().zip(waiting) {

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"net"
 	"strconv"
 	"strings"
 
@@ -20,6 +21,8 @@ func main() {
 	without := flag.String("without", "", "the keys of APIs that the cluster lacks, with commas")
 	refusesSettings := flag.Bool("refuse-settings", false, "refuses a new topic that has a setting")
 	dropsWrites := flag.Bool("drop-writes", false, "acknowledges one write in fifty without storing it")
+	host := flag.String("host", "", "listens on port 9092 of this host, and not on a free port of the loopback interface")
+	folder := flag.String("folder", "", "keeps the data in this folder, and syncs each write")
 	flag.Parse()
 
 	versions := kversion.Stable()
@@ -33,9 +36,17 @@ func main() {
 		}
 		versions.SetMaxKeyVersion(int16(key), -1)
 	}
-	cluster, err := kfake.NewCluster(
+	options := []kfake.Opt{
 		kfake.NumBrokers(*brokers), kfake.MaxVersions(versions), kfake.AllowAutoTopicCreation(), kfake.DefaultNumPartitions(2),
-	)
+	}
+	if *host != "" {
+		listen := func(network, _ string) (net.Listener, error) { return net.Listen(network, *host+":9092") }
+		options = append(options, kfake.ListenFn(listen))
+	}
+	if *folder != "" {
+		options = append(options, kfake.DataDir(*folder), kfake.SyncWrites())
+	}
+	cluster, err := kfake.NewCluster(options...)
 	if err != nil {
 		log.Fatal(err)
 	}

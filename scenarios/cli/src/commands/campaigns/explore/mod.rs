@@ -86,6 +86,13 @@ fn parse_comparison(text: &str) -> Result<(String, Vec<String>), String> {
 }
 
 pub(crate) fn explore(mut args: ExploreArgs, common: &Common) -> Result<Requirements> {
+    args.settings.broker.refuse_with_system(&[
+        (args.crash_points, "--crash-points"),
+        (args.baseline.version.is_some(), "--baseline"),
+        (args.bug.is_some(), "--bug"),
+        (args.corpus.is_some(), "--corpus"),
+        (args.storms, "--storms"),
+    ])?;
     known_failures::watch_changes(&args.baseline, &mut args.settings.broker);
     let application = simulated_application::optional(&args.simulation)?.map(Arc::new);
     let mut plan = plan(&args, application.as_deref(), common)?;
@@ -161,10 +168,16 @@ mod tests {
 
     #[test]
     fn scenarios_that_should_fail_run_only_if_they_are_named() {
-        let all = select(&[], None, false).unwrap();
+        let all = select(scenarios_file::ClientKind::Own, &[], None, false).unwrap();
         let has = |name: &str| all.iter().any(|named| named.named == name);
         assert!(has("idle") && !has("acks-1-power-loss"));
-        assert_eq!(select(&["acks-1-power-loss".to_owned()], None, false).unwrap().len(), 1);
-        assert!(matches!(select(&["no-such-one".to_owned()], None, false), Err(Error::NothingSelected(_))));
+        assert_eq!(
+            select(scenarios_file::ClientKind::Own, &["acks-1-power-loss".to_owned()], None, false).unwrap().len(),
+            1
+        );
+        assert!(matches!(
+            select(scenarios_file::ClientKind::Own, &["no-such-one".to_owned()], None, false),
+            Err(Error::NothingSelected(_))
+        ));
     }
 }

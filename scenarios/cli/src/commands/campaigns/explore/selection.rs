@@ -9,8 +9,9 @@ use checker::{Requirement, RequirementKind, Requirements};
 use reports::text::{counted, list};
 use scenarios_application::simulated::Application;
 use scenarios_campaign::plan::{Named, interleaved};
+use scenarios_campaign::sources::can_run_on;
 use scenarios_campaign::swarm;
-use scenarios_file::{CatalogEntry, Software};
+use scenarios_file::{CatalogEntry, ClientKind, Software};
 use scenarios_program::{Error, Result};
 use std::path::Path;
 
@@ -32,7 +33,12 @@ fn left_out(names: &[String], why: &str) -> Option<Requirement> {
 }
 
 /// Loads the named scenarios, or all scenarios of the catalog that should pass and are not slow.
-pub(crate) fn select(names: &[String], described: Option<&str>, colored: bool) -> Result<Vec<Named>> {
+pub(crate) fn select(
+    clients: ClientKind,
+    names: &[String],
+    described: Option<&str>,
+    colored: bool,
+) -> Result<Vec<Named>> {
     let catalog: Vec<String>;
     let names = if names.is_empty() {
         let entries = scenarios_file::list_catalog().into_iter();
@@ -46,7 +52,7 @@ pub(crate) fn select(names: &[String], described: Option<&str>, colored: bool) -
         if name == swarm::NAME {
             return Ok(Named::swarm());
         }
-        let loaded = load_scenario(name, described, colored)?;
+        let loaded = load_scenario(clients, name, described, colored)?;
         Ok(Named { scenario: loaded.scenario, named: name.clone(), flags: Vec::new() })
     };
     names.iter().map(named).collect()
@@ -174,7 +180,10 @@ fn select_with_tags(args: &ExploreArgs, application: Option<&Application>, commo
     let mut scenarios = match application {
         Some(application) => names.iter().map(|name| load_for(application, name, common)).collect::<Result<_, _>>()?,
         None if names.is_empty() => Vec::new(),
-        None => select(&names, Settings::description_of(&args.settings)?.as_deref(), common.is_colored())?,
+        None => {
+            let described = Settings::description_of(&args.settings)?;
+            select(args.settings.broker.client_kind(), &names, described.as_deref(), common.is_colored())?
+        }
     };
     keep_tagged(&mut scenarios, args)?;
     if let Some(application) = application {
@@ -234,7 +243,7 @@ fn runnable(mut scenarios: Vec<Named>, software: &Software, is_typed: &dyn Fn(&N
     }
     scenarios.retain(|named| !is_idle(named));
 
-    scenarios.retain(|one| is_typed(one) || scenarios_spec::refusals(software, &one.scenario).is_empty());
+    scenarios.retain(|one| is_typed(one) || one.is_swarm() || can_run_on(software, &one.scenario));
     if scenarios.is_empty() {
         let why = how_to_ask(software);
         return Err(Error::NothingSelected(format!("this broker can run none of the scenarios; {why}")));

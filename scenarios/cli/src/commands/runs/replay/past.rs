@@ -119,7 +119,7 @@ impl Past {
 
 /// The broker of a bundle. Its Apache Kafka runs only if the user has named its version.
 pub(super) fn software_of_bundle(path: &Path, bundle: &Arc<Bundle>, typed: &BrokerArgs) -> Result<Software> {
-    let Some(given) = &typed.kafka else { return Ok(Software { is_derived: typed.derive_facts, apache: None }) };
+    let Some(given) = &typed.kafka else { return Ok(Software::built_in(typed.derive_facts)) };
     let packed: Option<Installation> =
         serde_json::from_value(bundle.record.kafka.clone()).map_err(|error| invalid(path, MACHINE, error))?;
     let packed = packed.ok_or_else(|| Error::usage("this bundle has no Apache Kafka; remove --kafka"))?;
@@ -132,8 +132,5 @@ pub(super) fn software_of_bundle(path: &Path, bundle: &Arc<Bundle>, typed: &Brok
         )));
     }
     let kafka = Apache(packed.into()).cold();
-    Ok(Software {
-        is_derived: true,
-        apache: Some(if typed.cold_jvm { kafka } else { kafka.warmed(&bundle.clone().into()) }.0),
-    })
+    Ok(Software::of_apache(if typed.cold_jvm { kafka } else { kafka.warmed(&bundle.clone().into()) }.0))
 }

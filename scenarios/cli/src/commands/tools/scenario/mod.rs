@@ -9,7 +9,6 @@ use crate::inputs::selection;
 use crate::inputs::settings::Settings;
 use clap::Subcommand;
 use scenarios_campaign::swarm;
-use scenarios_file::ClientKind;
 use scenarios_program::{Error, Result};
 use std::path::PathBuf;
 
@@ -77,8 +76,12 @@ fn check(files: &[PathBuf], settings: &Settings, common: &Common) -> Result<()> 
     let mut valid = Vec::new();
     let mut errors = Vec::new();
     for path in files {
-        let loaded =
-            selection::load_file(ClientKind::Own, path, settings.description().as_deref(), common.is_colored());
+        let loaded = selection::load_file(
+            settings.software.client_kind(),
+            path,
+            settings.description().as_deref(),
+            common.is_colored(),
+        );
         let applied = loaded.and_then(|mut loaded| {
             settings.apply(&loaded.file, &mut loaded.scenario, None).map(|()| loaded.scenario.name)
         });

@@ -1,7 +1,7 @@
 //! The features that a Kafka-compatible broker may lack, and what cannot be tested without each.
 
 use broker_wire::messages::ApiKey;
-use scenarios_file::Workload;
+use scenarios_file::{BrokerSystem, GroupProtocol, Workload};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -9,6 +9,10 @@ pub(crate) enum Feature {
     TopicCreation,
     Idempotence,
     Groups,
+    /// KIP-345
+    StaticMembers,
+    /// KIP-848
+    ConsumerProtocol,
     Transactions,
     /// With the fencing of members (KIP-447).
     OffsetsInTransactions,
@@ -30,6 +34,8 @@ impl Feature {
                 (Api::OffsetCommit, 0),
                 (Api::OffsetFetch, 0),
             ],
+            Feature::StaticMembers => &[(Api::JoinGroup, 5), (Api::LeaveGroup, 3)],
+            Feature::ConsumerProtocol => &[(Api::ConsumerGroupHeartbeat, 0), (Api::OffsetCommit, 9)],
             Feature::Transactions => {
                 &[(Api::InitProducerId, 0), (Api::FindCoordinator, 1), (Api::AddPartitionsToTxn, 0), (Api::EndTxn, 0)]
             }
@@ -43,13 +49,18 @@ impl Feature {
         if self == Feature::OffsetsInTransactions { &[Feature::Groups, Feature::Transactions] } else { &[] }
     }
 
-    /// The feature without which a workload cannot run. A producer can do without idempotence.
-    pub(crate) fn needed_by(workload: &Workload) -> Option<Feature> {
-        match workload {
+    /// The features without which a workload cannot run. A producer can do without idempotence.
+    pub(crate) fn needed_by(workload: &Workload) -> Vec<Feature> {
+        let mut all = Vec::from_iter(match workload {
             Workload::Transform(_) => Some(Feature::OffsetsInTransactions),
             Workload::Consume(consume) if consume.group.is_some() => Some(Feature::Groups),
             _ => workload.transactional().and(Some(Feature::Transactions)),
+        });
+        if let Some((_, group)) = workload.membership() {
+            all.extend(group.static_members.then_some(Feature::StaticMembers));
+            all.extend((group.protocol == GroupProtocol::Consumer).then_some(Feature::ConsumerProtocol));
         }
+        all
     }
 
     fn guarantees(self) -> &'static str {
@@ -57,6 +68,8 @@ impl Feature {
             Feature::TopicCreation => "topics with chosen replicas and settings",
             Feature::Idempotence => "that a retry neither duplicates nor reorders a record",
             Feature::Groups => "consumer groups and their committed offsets",
+            Feature::StaticMembers => "static members of groups",
+            Feature::ConsumerProtocol => "groups with the protocol of KIP-848",
             Feature::Transactions => "the atomicity and isolation of transactions",
             Feature::OffsetsInTransactions => "exactly-once processing",
         }
@@ -66,7 +79,21 @@ impl Feature {
 /// What one broker has reported in ApiVersions: the highest version of each API that our client has too.
 pub(crate) struct BrokerFeatures(pub(crate) BTreeMap<ApiKey, i16>);
 
+/// The guarantees that cannot be tested on a system, each with the reason.
+pub fn untested(system: &BrokerSystem) -> Vec<String> {
+    use Feature::*;
+    let features = BrokerFeatures::of(system);
+    let all =
+        [TopicCreation, Idempotence, Groups, StaticMembers, ConsumerProtocol, Transactions, OffsetsInTransactions];
+    all.into_iter().filter_map(|feature| features.lacks(feature)).collect()
+}
+
 impl BrokerFeatures {
+    pub(crate) fn of(system: &BrokerSystem) -> Self {
+        let known = system.versions.iter().filter_map(|(key, version)| Some((ApiKey::from_code(*key)?, *version)));
+        BrokerFeatures(known.collect())
+    }
+
     /// `None` if the broker has the feature. Otherwise, what cannot be tested and why.
     pub(crate) fn lacks(&self, feature: Feature) -> Option<String> {
         let mut apis = [&feature].into_iter().chain(feature.builds_on()).flat_map(|feature| feature.apis());
