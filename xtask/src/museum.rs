@@ -29,7 +29,7 @@ const VIOLATED: i32 = 10;
 const FOUND_PERCENT: usize = 90;
 
 pub(crate) fn museum(root: &Path, args: &MuseumArgs) -> Result<()> {
-    let build = ["build", "--quiet", "-p", "scenarios", "--features", "planted-bugs", "--bin", "trial"];
+    let build = ["build", "--quiet", "-p", "scenarios", "--features", "planted-bugs", "--bins"];
     stage("build", || succeed(cargo(root, &build)))?;
     let trial = target_dir(root).join("debug/trial");
     let call = |words: &[&str]| {
