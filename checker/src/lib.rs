@@ -155,6 +155,7 @@ pub use measures::lag::{RealtimeLag, realtime_lag};
 pub use measures::owners::{Tenure, tenures};
 
 pub use invariants::exchanges::{Exchange, Fetched};
+pub use invariants::queries::check_sequences;
 pub use invariants::removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment, Tiering};
 pub use invariants::restart::StoredReplica;
 pub use invariants::tiers::copies::StoredCopy;

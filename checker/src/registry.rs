@@ -648,7 +648,7 @@ checks! {
         "A description differs from the committed state",
         "A description or list of partitions, groups, transactions or the quorum shows a state that was committed.",
         "Metadata, DescribeTopicPartitions, DescribeGroups, ConsumerGroupDescribe, DescribeTransactions, DescribeQuorum";
-    REQUEST_RULES = WhiteBox(FilesAndMessages) "request-rules",
+    REQUEST_RULES = WhiteBox(History) "request-rules",
         "A request got the wrong result",
         "An invalid or outdated request is refused with Kafka's error code, and a valid one has its effect.",
         "the error codes of each API; KIP-98, KIP-339, KIP-345, KIP-496, KIP-848";

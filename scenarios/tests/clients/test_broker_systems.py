@@ -102,6 +102,14 @@ def test_the_verdict_names_what_a_broker_lacks(trial, tmp_path, kfake):
     assert "`survives` has crash = 0" in trial("run leader-crash --kafka broker.toml", 14)
 
 
+def test_sequences_of_requests_find_a_difference_from_kafka_in_responses_alone(trial, tmp_path, kfake):
+    text = 'name = "sequences"\nworkload = [{ request-sequences = { clients = 1 } }]\nrun.duration = "60s"\n'
+    (tmp_path / "sequences.toml").write_text(text)
+    trial(f"run sequences.toml --seed 1 --kafka {EXAMPLES}/brokers/three-nodes.toml", 0)
+    describe(tmp_path, kfake, "")
+    assert "after these requests" in trial("run sequences.toml --seed 1 --kafka broker.toml", 10)
+
+
 def test_the_faults_of_a_dependency_take_effect(trial, tmp_path):
     (tmp_path / "broker.toml").write_text(SPLIT)
     (tmp_path / "node").write_text(NODE)

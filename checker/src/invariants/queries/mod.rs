@@ -13,7 +13,7 @@ use crate::evidence::history::SimTime;
 use crate::evidence::rule::Rule;
 use crate::findings::{Checked, Findings, ensure};
 use crate::registry::{AUTHORIZATION, DESCRIBED_STATE, LOG_ANSWERS, QUOTAS, REQUEST_RULES};
-use crate::verdict::about;
+use crate::verdict::{CheckResult, about};
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::PartitionChanged;
 use broker_types::{LeaderEpoch, NodeId, Observation, TopicIdPartition};
@@ -217,6 +217,18 @@ impl Queries {
             [what, format!("no registration of leader epoch {} has them", leader_epoch.0)]
         })
     }
+}
+
+/// Checks the results of sequences of requests in a run whose nodes report nothing.
+#[must_use]
+pub fn check_sequences(ended: &[(Call, Answer)], ctx: &Context) -> Option<CheckResult> {
+    let mut out = Findings::of(REQUEST_RULES.evidence);
+    for (call, answer) in ended {
+        if let Answer::Sequence { requests, difference } = answer {
+            check_sequence(ctx, *call, requests, difference.as_deref(), &mut out);
+        }
+    }
+    out.into_results().into_iter().find(|result| result.id == REQUEST_RULES.id)
 }
 
 /// The evidence of a failed sequence is the difference, followed by the numbered requests.

@@ -1,7 +1,7 @@
 //! Scenarios for a broker that a file describes. They use only its features, and stay within its promise.
 //!
 //! Each has one kind of workload and a few faults. A run of real programs costs seconds, and the known losses of such
-//! brokers need only one or two faults, often on a host that no client talks to.
+//! brokers need only one or two faults, often on a host that no client talks to. Sequences of requests get no faults.
 
 use super::{Dice, NAME};
 use reports::FaultKind;
@@ -10,28 +10,37 @@ use scenarios_file::{BrokerSystem, Scenario, Software};
 const MOST_FAULTS: u64 = 4;
 /// The most workloads that are drawn to find one that the broker has the features for.
 const WORKLOAD_DRAWS: usize = 20;
+/// How many scenarios have sequences of requests, and how long they run. A rebalance can take Kafka's default of 3 s.
+const PERCENT_OF_SEQUENCES: u64 = 10;
+const SECONDS_OF_SEQUENCES: u64 = 120;
 const TOPIC: &str = "orders";
 
 /// The scenario of a seed.
 pub(super) fn draw(software: &Software, system: &BrokerSystem, seed: u64) -> Scenario {
     let mut dice = Dice::new(seed, "other broker");
     let seconds = dice.between(12, 30);
-    let build = |clients: &Clients, steps: &str| {
+    let build = |seconds: u64, clients: &str, steps: &str| {
         let text = format!(
             "name = '{NAME}'\nquestion = 'Does the broker keep its guarantees under these faults?'\nanswer = 'Yes'\n\
              defaults = 'short'\ncluster = {{ brokers = {}, controllers = 0 }}\n\
-             run = {{ duration = '{seconds}s', seed = '{seed:016x}', budget = 'none' }}\n{}{steps}",
+             run = {{ duration = '{seconds}s', seed = '{seed:016x}', budget = 'none' }}\n{clients}{steps}",
             system.brokers.len(),
-            clients.text,
         );
         let mut scenario: Scenario = text.parse().unwrap_or_else(|errors| panic!("{errors}\n{text}"));
         scenario.use_software(software);
         scenario
     };
 
-    let candidates = std::iter::repeat_with(|| Clients::draw(&mut dice, system)).take(WORKLOAD_DRAWS);
-    let usable =
-        candidates.into_iter().find(|clients| scenarios_spec::refusals(software, &build(clients, "")).is_empty());
+    let can_run = |scenario: &Scenario| scenarios_spec::refusals(software, scenario).is_empty();
+    if Dice::new(seed, "sequences").percent(PERCENT_OF_SEQUENCES) {
+        let scenario = build(SECONDS_OF_SEQUENCES, &workload("request-sequences", "clients = 1, rate = '20/s'"), "");
+        if can_run(&scenario) {
+            return scenario;
+        }
+    }
+
+    let mut candidates = std::iter::repeat_with(|| Clients::draw(&mut dice, system)).take(WORKLOAD_DRAWS);
+    let usable = candidates.find(|clients| can_run(&build(seconds, &clients.text, "")));
     let clients = usable.unwrap_or_else(|| Clients::of_records(&mut dice, system));
 
     let mut faults = Faults { dice, system, clients: &clients, seconds, stopped: 0, most_stopped: u32::MAX };
@@ -44,7 +53,7 @@ pub(super) fn draw(software: &Software, system: &BrokerSystem, seed: u64) -> Sce
         at = at.min(seconds * 900);
         format!("[[step]]\nrequired = false\n{}\n", faults.draw(at))
     });
-    build(&clients, &steps.collect::<String>())
+    build(seconds, &clients.text, &steps.collect::<String>())
 }
 
 /// Topics and workloads.
@@ -266,7 +275,7 @@ mod tests {
     fn the_draws_use_all_that_a_broker_has_and_promises_and_nothing_else() {
         let all = words(&["a", "b", "c"], Survives { crash: 3, power_loss: 1, wipe: 1 }, &Vec::from_iter(0..=68));
         let least = words(&["a"], Survives::default(), &[0, 1, 2, 3]);
-        for word in ["crash", "power-loss", "wipe", "transfer", "consume-transform-produce", "crash-client"] {
+        for word in ["crash", "power-loss", "wipe", "transfer", "consume-transform-produce", "request-sequences"] {
             assert!(all.contains(word) && !least.contains(word), "{word}");
         }
         for word in ["pause", "partition", "kill-command", "cut-connection", "drop-response"] {

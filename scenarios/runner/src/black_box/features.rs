@@ -16,6 +16,8 @@ pub(crate) enum Feature {
     Transactions,
     /// With the fencing of members (KIP-447).
     OffsetsInTransactions,
+    /// A sequence has a topic of its own, and reads the whole state after each request.
+    RequestSequences,
 }
 
 impl Feature {
@@ -42,17 +44,29 @@ impl Feature {
             Feature::OffsetsInTransactions => {
                 &[(Api::AddOffsetsToTxn, 0), (Api::TxnOffsetCommit, 3), (Api::OffsetFetch, 7)]
             }
+            Feature::RequestSequences => &[
+                (Api::CreateTopics, 7),
+                (Api::DeleteTopics, 6),
+                (Api::Metadata, 10),
+                (Api::DescribeGroups, 0),
+                (Api::DescribeTransactions, 0),
+            ],
         }
     }
 
     fn builds_on(self) -> &'static [Feature] {
-        if self == Feature::OffsetsInTransactions { &[Feature::Groups, Feature::Transactions] } else { &[] }
+        match self {
+            Feature::OffsetsInTransactions => &[Feature::Groups, Feature::Transactions],
+            Feature::RequestSequences => &[Feature::Groups, Feature::Transactions, Feature::OffsetsInTransactions],
+            _ => &[],
+        }
     }
 
     /// The features without which a workload cannot run. A producer can do without idempotence.
     pub(crate) fn needed_by(workload: &Workload) -> Vec<Feature> {
         let mut all = Vec::from_iter(match workload {
             Workload::Transform(_) => Some(Feature::OffsetsInTransactions),
+            Workload::RequestSequences(_) => Some(Feature::RequestSequences),
             Workload::Consume(consume) if consume.group.is_some() => Some(Feature::Groups),
             _ => workload.transactional().and(Some(Feature::Transactions)),
         });
@@ -72,6 +86,7 @@ impl Feature {
             Feature::ConsumerProtocol => "groups with the protocol of KIP-848",
             Feature::Transactions => "the atomicity and isolation of transactions",
             Feature::OffsetsInTransactions => "exactly-once processing",
+            Feature::RequestSequences => "the results of generated sequences of requests",
         }
     }
 }
@@ -83,8 +98,16 @@ pub(crate) struct BrokerFeatures(pub(crate) BTreeMap<ApiKey, i16>);
 pub fn untested(system: &BrokerSystem) -> Vec<String> {
     use Feature::*;
     let features = BrokerFeatures::of(system);
-    let all =
-        [TopicCreation, Idempotence, Groups, StaticMembers, ConsumerProtocol, Transactions, OffsetsInTransactions];
+    let all = [
+        TopicCreation,
+        Idempotence,
+        Groups,
+        StaticMembers,
+        ConsumerProtocol,
+        Transactions,
+        OffsetsInTransactions,
+        RequestSequences,
+    ];
     all.into_iter().filter_map(|feature| features.lacks(feature)).collect()
 }
 

@@ -35,7 +35,10 @@ fn of_settings(scenario: &Scenario) -> Vec<Refusal> {
     let usual = Cluster::default();
     let has_features = cluster.wanted_transaction_version().is_some() || cluster.wants_eligible_leaders().is_some();
     let has_layout = !cluster.racks.is_empty() || cluster.log_dirs != usual.log_dirs;
+    let has_sequences = scenario.workloads.iter().any(|workload| matches!(workload, Workload::RequestSequences(_)));
+    let has_faults = scenario.actions().next().is_some();
     let parts = [
+        (has_sequences && has_faults, "`request-sequences` with faults", "no response shows what a fault has changed"),
         (has_features || cluster.kafka_version.is_some(), "a version or a feature level", SETTINGS),
         (has_layout, "`racks` or `log-dirs`", SETTINGS),
         (scenario.topics.iter().any(|topic| !topic.replicas.is_empty()), "a list of `replicas`", SETTINGS),
@@ -69,6 +72,7 @@ fn of_workload(features: &BrokerFeatures, workload: &Workload) -> Option<Refusal
         | Workload::Transform(_)
         | Workload::Transfer(_)
         | Workload::ListAppend(_)
+        | Workload::RequestSequences(_)
             if protocol != Some(GroupProtocol::Streams) =>
         {
             let lacking = Feature::needed_by(workload).into_iter().find_map(|feature| features.lacks(feature))?;

@@ -42,7 +42,7 @@ pub(crate) fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: C
         let read = |id: TopicIdPartition, folder: &str, high_watermark| {
             let mut replica = read_replica(&disk, folder, *node, high_watermark);
             if let Some(disk) = &preallocated {
-                let is_stale = cluster.shared.with(|inner| inner.with_stale_indexes.contains(&(*node, id)));
+                let is_stale = cluster.shared.derived(|derived| derived.with_stale_indexes.contains(&(*node, id)));
                 add_preallocated_indexes(disk, folder, &mut replica, is_stale);
             }
             replica
@@ -98,12 +98,13 @@ pub(crate) fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: C
 impl Cluster {
     /// Describes a node that has not finished its business with the controller.
     pub(crate) fn unsettled_node(&self) -> Option<(NodeId, String)> {
-        let lacks = |node: &NodeId| self.shared.with(|inner| inner.registered_controllers.get(node) == Some(&false));
+        let lacks =
+            |node: &NodeId| self.shared.derived(|derived| derived.registered_controllers.get(node) == Some(&false));
         match self.voters.iter().copied().find(|node| is_up(self, *node) && lacks(node)) {
             Some(node) => {
                 Some((node, format!("{} did not register as a controller again", crate::node_names::node_name(node))))
             }
-            None => self.shared.with(|inner| inner.retries.ongoing(self.world.now())),
+            None => self.shared.derived(|derived| derived.retries.ongoing(self.world.now())),
         }
     }
 

@@ -91,6 +91,9 @@ impl Notes {
         let context = judge.as_ref().map_or_else(|| self.context.clone(), |judge| context_of(judge, scenario));
         let context = recorder.complete(Context { final_reads_reached_end: read, ..context });
         let mut checks = judge.map(|judge| judge.finish(&end)).unwrap_or_default();
+        if shared.behavior().is_black_box() {
+            checks.extend(checker::check_sequences(&shared.sequences(), &context));
+        }
         checks.extend(checker::converged(&end, &context));
         checks.extend(expected_by);
         Evidence {

@@ -2,4 +2,5 @@
 
 pub(crate) mod group_settings;
 pub(crate) mod node_settings;
+pub(super) mod properties;
 pub(crate) mod security;

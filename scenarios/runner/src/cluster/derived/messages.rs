@@ -77,7 +77,8 @@ impl Deriver {
         }
         self.process(server)?;
         if let Some((client, response)) = client.zip(message.response.as_ref()) {
-            self.shared.with(|inner| inner.retries.answered(self.world.now(), client, message.call.api, response));
+            self.shared
+                .derived(|derived| derived.retries.answered(self.world.now(), client, message.call.api, response));
         }
         match message.call.api {
             api if WRITING.contains(&api) => self.coordinator_answered(server),
@@ -274,7 +275,7 @@ impl Deriver {
             for one in &topic.partition_data {
                 let replica = self.replicas.get(&(node, format!("{}-{}", topic.name.as_str(), one.index)));
                 let write = replica.map(|replica| replica.partition.topic).zip(one.records.clone());
-                self.shared.with(|inner| inner.writes_by_name.extend(write));
+                self.shared.derived(|derived| derived.writes_by_name.extend(write));
             }
         }
     }

@@ -25,6 +25,7 @@ mod metadata;
 mod probe_reports;
 mod reasons;
 mod replicas;
+pub(super) mod state;
 mod supported;
 #[cfg(test)]
 mod tests;
@@ -313,7 +314,7 @@ impl Deriver {
     /// The same for the name of a partition or a group.
     fn note_sign_in(&self, sign: &'static str, node: NodeId, name: String) {
         let at = self.world.now().since(crate::history::START);
-        self.shared.with(|inner| _ = inner.signs.entry((sign, node, name)).or_insert(at));
+        self.shared.derived(|derived| _ = derived.signs.entry((sign, node, name)).or_insert(at));
     }
 
     /// Counts a case of a check that the files and reports do not decide.

@@ -1,5 +1,6 @@
 //! Changes one file or folder of a stopped node, and keeps a copy for the operator.
 
+use crate::cluster::config::node_settings::NodeSettings;
 use crate::cluster::{Cluster, Inner};
 use crate::history::moment;
 use crate::node_names::DATA;
@@ -175,7 +176,7 @@ impl Cluster {
     fn note_edit(&self, node: NodeId, path: &str, mut originals: Vec<(String, Bytes)>) {
         if path.ends_with(METADATA_FOLDER) && self.voters != [node] {
             self.shared.with(|inner| inner.disks.forget(node));
-            self.shared.node_settings(node, crate::cluster::NodeSettings::reinstall);
+            self.shared.node_settings(node, NodeSettings::reinstall);
             self.shared.with(|inner| inner.edited.wiped(node, path));
             let is_hit = |log| log == TopicIdPartition::METADATA;
             self.shared.judge(|judge| {
@@ -189,6 +190,7 @@ impl Cluster {
         if DERIVED.iter().any(|end| path.ends_with(end)) {
             originals.clear();
         }
+        let is_unclean = self.shared.processes(|processes| processes.unclean.contains(&node));
         self.shared.with(|inner| {
             let (folder, is_needed) = (path.split('/').nth(2).unwrap_or_default(), !originals.is_empty());
             let named: Vec<_> =
@@ -203,11 +205,11 @@ impl Cluster {
                 Some(TopicIdPartition::METADATA) if self.voters.contains(&node) => {
                     Some(inner.disks.safe_end(&self.world, node, self.hosts[&node]))
                 }
-                Some(log) if log == TopicIdPartition::METADATA || inner.unclean.contains(&node) => Some(Offset::ZERO),
+                Some(log) if log == TopicIdPartition::METADATA || is_unclean => Some(Offset::ZERO),
                 _ => None,
             };
             if ["meta.properties", ".kafka_cleanshutdown"].contains(&folder) {
-                inner.unclean.insert(node);
+                self.shared.mark_unclean(node);
             }
             if let Some(judge) = inner.judge.as_mut().filter(|_| is_needed) {
                 named.into_iter().for_each(|log| judge.files_damaged(node, log));
@@ -259,8 +261,8 @@ impl Cluster {
 
     /// The last log directory leaves `log.dirs`, or returns to it.
     pub(crate) fn directories_changed(&self, node: NodeId) {
+        self.shared.mark_unclean(node);
         self.shared.with(|inner| {
-            inner.unclean.insert(node);
             inner.judge.iter_mut().for_each(|judge| judge.directory_dropped(node));
             let hidden = inner.view.directories.extract_if(|(other, _), directory| *other == node && *directory > 1);
             for ((_, log), _) in hidden.collect::<Vec<_>>() {

@@ -23,16 +23,13 @@ impl Cluster {
                 |name: String| gone.contains(&name) || has_dropped && directory == 1 && in_first.contains(&name);
             known.copied().filter(|id| is_hit(view.partition_name(*id))).collect()
         });
-        self.shared.with(|inner| {
-            inner.unclean.insert(node);
-            inner.edited.wiped(node, &format!("{}/", log_dir(directory)));
-            if directory == 1 {
-                hit.insert(TopicIdPartition::METADATA);
-                inner.disks.forget(node);
-                inner.wiped.insert(node, None);
-                inner.node_settings.entry(node).or_default().reinstall();
-            }
-        });
+        self.shared.mark_unclean(node);
+        self.shared.with(|inner| inner.edited.wiped(node, &format!("{}/", log_dir(directory))));
+        if directory == 1 {
+            hit.insert(TopicIdPartition::METADATA);
+            self.shared.with(|inner| inner.disks.forget(node));
+            self.shared.reinstall(node);
+        }
         self.shared.judge(|judge| judge.replicas_lost(node, moment(now), LossKind::DiskWipe, &|id| hit.contains(&id)));
     }
 

@@ -244,7 +244,7 @@ impl NodeStart {
     /// From now on, the runner can ask for a controlled shutdown.
     pub fn accept_shutdown(&self) -> oneshot::Receiver<()> {
         let (stop, stopping) = oneshot::channel();
-        self.shared.with(|inner| inner.stoppers.insert(self.node, stop));
+        self.shared.processes(|processes| processes.stoppers.insert(self.node, stop));
         stopping
     }
 
@@ -255,7 +255,7 @@ impl NodeStart {
 
     /// Records that the next process can prove a clean shutdown.
     pub fn mark_clean(&self) {
-        self.shared.with(|inner| inner.unclean.remove(&self.node));
+        self.shared.processes(|processes| processes.unclean.remove(&self.node));
     }
 }
 
@@ -280,17 +280,17 @@ impl Shared {
 
     /// Chooses what the next starts of a node run. Its present process goes on.
     pub fn install(&self, node: NodeId, software: Arc<dyn NodeSoftware>) {
-        self.with(|inner| inner.installed.push((node, software)));
+        self.processes(|processes| processes.installed.push((node, software)));
     }
 
     pub(crate) fn installed_on(&self, node: NodeId) -> Arc<dyn NodeSoftware> {
-        let latest = self.with(|inner| inner.installed.iter().rfind(|(other, _)| *other == node).cloned());
+        let latest = self.processes(|processes| processes.installed.iter().rfind(|(other, _)| *other == node).cloned());
         latest.expect("each node of the cluster has some").1
     }
 
     /// Takes the failures of all processes, whatever they ran, in order of time.
     pub(crate) fn take_failures(&self) -> Vec<Failure> {
-        let installed = self.with(|inner| inner.installed.clone());
+        let installed = self.processes(|processes| processes.installed.clone());
         let mut all: Vec<Failure> = installed.iter().flat_map(|(_, software)| software.take_failures()).collect();
         all.sort_by_key(|failure| (failure.situation.at, failure.situation.node));
         all
@@ -298,14 +298,16 @@ impl Shared {
 
     /// Records that a process begins. Returns whether the one before it shut down cleanly.
     pub(crate) fn process_began(&self, at: SimTime, node: NodeId) -> bool {
-        let was_clean = self.with(|inner| {
+        self.with(|inner| {
             inner.view.process(at, node, true);
             inner.view.starts.insert(node, (at, inner.view.metadata_end));
             inner.opened.retain(|(other, _)| *other != node);
-            inner.probed.remove(&node);
-            inner.registered_controllers.entry(node).and_modify(|is_registered| *is_registered = false);
-            inner.unclean.insert(node)
         });
+        self.derived(|derived| {
+            derived.probed.remove(&node);
+            derived.registered_controllers.entry(node).and_modify(|is_registered| *is_registered = false);
+        });
+        let was_clean = self.processes(|processes| processes.unclean.insert(node));
         self.judge(|judge| judge.node_started(node, was_clean));
         was_clean
     }

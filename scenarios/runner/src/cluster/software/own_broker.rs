@@ -94,10 +94,10 @@ impl OwnBroker {
         shared.with(|inner| {
             inner.view.errors.remove(&node);
             inner.started_with_edit(node);
-            if self.behavior.reports_facts() {
-                inner.metadata_views.insert(node, broker.metadata_view());
-            }
         });
+        if self.behavior.reports_facts() {
+            shared.processes(|processes| processes.metadata_views.insert(node, broker.metadata_view()));
+        }
         if !until_stopped(&broker, stopping).await {
             return broker.failure().into_iter().for_each(|error| self.fail(start, "stops with an error", error));
         }

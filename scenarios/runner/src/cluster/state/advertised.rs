@@ -14,6 +14,9 @@ use broker_wire::{Request, Response};
 pub(crate) struct Advertised {
     /// The names and IP addresses of the brokers' hosts. Empty if the nodes report their state.
     pub(crate) hosts: LeanMap<String, NodeId>,
+    /// Those that the newest response lists, and the one that it calls the controller.
+    pub(crate) brokers: Vec<NodeId>,
+    pub(crate) controller: Option<NodeId>,
     pub(super) coordinators: LeanMap<(CoordinatorKind, String), NodeId>,
 }
 
@@ -59,6 +62,8 @@ impl View {
             .iter()
             .filter_map(|broker| Some((broker.node_id.0, *self.advertised.hosts.get(broker.host.as_str())?)));
         let nodes: LeanMap<i32, NodeId> = known.collect();
+        self.advertised.brokers = nodes.values().copied().collect();
+        self.advertised.controller = nodes.get(&body.controller_id.0).copied();
         let on_hosts = |ids: &[BrokerId]| ids.iter().filter_map(|id| nodes.get(&id.0).copied()).collect();
 
         for topic in body.topics.iter().filter(|topic| topic.error_code == 0) {

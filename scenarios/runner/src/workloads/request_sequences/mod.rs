@@ -2,8 +2,7 @@
 //!
 //! Each sequence has its own topic, group and transactional ids, so Kafka's rules prescribe what the cluster shows
 //! after each request. A sequence that contradicts the [model](model) is run again with fewer operations, and the
-//! shortest
-//! failing one is reported.
+//! shortest failing one is reported.
 
 mod driver;
 mod model;
@@ -13,7 +12,7 @@ mod steps;
 use super::Scene;
 use super::request_client::Caller;
 use broker_env::Task;
-use checker::{Answer, Call, Received};
+use checker::{Answer, Call};
 use driver::{Driver, Ending};
 use operations::{Drawn, Generator};
 use std::time::Duration;
@@ -62,7 +61,7 @@ impl Drop for Finding {
     fn drop(&mut self) {
         let difference = Some(std::mem::take(&mut self.difference));
         let answer = Answer::Sequence { requests: std::mem::take(&mut self.requests), difference };
-        self.scene.shared.judge(|judge| judge.received(self.call, &Received::Answer(answer)));
+        self.scene.shared.sequence_ended(self.call, answer);
     }
 }
 

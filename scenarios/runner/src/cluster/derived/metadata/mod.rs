@@ -142,10 +142,11 @@ impl Deriver {
             for record in self.translate(node, &record?.value.unwrap_or_default())? {
                 match &record {
                     MetadataRecord::FeatureLevel(feature) => {
-                        self.shared.with(|inner| inner.features.insert((*feature.name).to_owned(), feature.level));
+                        self.shared
+                            .derived(|derived| derived.features.insert((*feature.name).to_owned(), feature.level));
                     }
                     MetadataRecord::RegisterController(record) if self.has(Probe::Metadata) => {
-                        self.shared.with(|inner| inner.registered_controllers.insert(record.controller, true));
+                        self.shared.derived(|derived| derived.registered_controllers.insert(record.controller, true));
                     }
                     // A broker names its remaining directories when one has failed.
                     MetadataRecord::BrokerRegistrationChange(change) if !change.log_dirs.is_empty() => {

@@ -339,7 +339,7 @@ impl Deriver {
         );
         self.place(key, folder.directory);
         self.report(key.0, loaded);
-        self.shared.with(|inner| inner.with_stale_indexes.remove(&(key.0, partition)));
+        self.shared.derived(|derived| derived.with_stale_indexes.remove(&(key.0, partition)));
         // Its checkpoint can start the log inside a segment.
         if partition != TopicIdPartition::METADATA && probed.start > loaded.log_start && probed.start <= loaded.log_end
         {
@@ -381,7 +381,7 @@ impl Deriver {
         let replica = self.replica(key);
         let (partition, former) = (replica.partition, std::mem::replace(&mut replica.directory, directory));
         if former != directory && self.log_dirs > 1 && partition != TopicIdPartition::METADATA {
-            self.shared.with(|inner| inner.with_stale_indexes.insert((key.0, partition)));
+            self.shared.derived(|derived| derived.with_stale_indexes.insert((key.0, partition)));
             self.report(key.0, ReplicaPlaced { partition, directory, has_moved: former != 0 });
         }
     }
@@ -420,7 +420,7 @@ impl Deriver {
 
     fn report_truncation(&mut self, key: &Key, from: Offset, to: Offset) {
         let Replica { partition, role, high_watermark, .. } = self.replicas[key];
-        self.shared.with(|inner| inner.with_stale_indexes.insert((key.0, partition)));
+        self.shared.derived(|derived| derived.with_stale_indexes.insert((key.0, partition)));
         if to < from {
             self.report(key.0, Truncated { partition, from, to });
         }

@@ -3,13 +3,13 @@
 use super::super::operations::{CrashPoint, DELETION, Event, PARTITIONS, Protocol, Role};
 use super::super::steps::{Reply, Success};
 use super::SETTLING;
-use super::session::{Route, Session, Unknown, call, roles};
+use super::roles::roles;
+use super::session::{Route, Session, Unknown, call};
 use broker_types::{ErrorCode as E, LeaderEpoch, NodeId, TopicName};
 use broker_wire::messages::convert::{from_error_code, from_uuid, text, to_topic_name};
 use broker_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use broker_wire::messages::delete_topics_request::DeleteTopicState;
-use broker_wire::messages::metadata_request::MetadataRequestTopic;
-use broker_wire::messages::{ApiKey, CreateTopicsRequest, DeleteTopicsRequest, MetadataRequest};
+use broker_wire::messages::{ApiKey, CreateTopicsRequest, DeleteTopicsRequest};
 use scenarios_file::{Action, DelayedRequestFault, EventKind, NodeDown, SimDuration, Target, Trigger};
 use sim::DiskPoint;
 use std::time::Duration;
@@ -51,7 +51,7 @@ impl Session<'_> {
             Event::Pause => true,
             Event::InterruptedRecreate(_) if self.driver.settings.is_off("delete.topic.enable") => false,
             Event::InterruptedRecreate(_) | Event::Hold { .. } | Event::Restart { .. } | Event::Timeouts => {
-                self.driver.controls_cluster && !is_over
+                self.driver.controls_cluster && !self.driver.is_black_box && !is_over
             }
         }
     }
@@ -66,8 +66,8 @@ impl Session<'_> {
             Event::Recreate { is_compacted } => {
                 self.delete_topic(&self.topic).await?;
                 self.create_topic(is_compacted).await?;
-                let present = self.present_epochs();
-                self.epochs[..PARTITIONS].copy_from_slice(&present[..PARTITIONS]);
+                let present = self.present_terms();
+                self.terms[..PARTITIONS].copy_from_slice(&present[..PARTITIONS]);
             }
             Event::InterruptedRecreate(point) => self.crash_in_deletion(point).await?,
             Event::Hold { api, nth } => {
@@ -116,7 +116,8 @@ impl Session<'_> {
         let is_in_sync = |role| {
             self.view(|view| self.partition(view, role).is_some_and(|state| state.isr.len() == state.replicas.len()))
         };
-        self.wait_until(|| self.brokers().all(|broker| self.is_running(broker)) && roles().all(is_in_sync)).await?;
+        self.wait_until(|| self.brokers().into_iter().all(|broker| self.is_running(broker)) && roles().all(is_in_sync))
+            .await?;
 
         let state = self.view(|view| self.partition(view, role).map(|state| (state.leader, state.leader_epoch)));
         let Some((Some(broker), epoch)) = state else { return Err(Unknown(E::LeaderNotAvailable)) };
@@ -131,8 +132,7 @@ impl Session<'_> {
     }
 
     fn has_leader(&self, role: Role) -> bool {
-        self.view(|view| self.partition(view, role)?.leader)
-            .is_some_and(|leader| self.is_running(leader) && self.view(|view| view.is_active(leader)))
+        self.broker_of(role).is_some_and(|leader| self.is_active(leader))
     }
 
     /// Returns when the role has a new leader epoch. The broker may still be down or catch up.
@@ -141,7 +141,7 @@ impl Session<'_> {
         let has_moved =
             || self.view(|view| self.partition(view, role).is_some_and(|state| state.leader_epoch > before));
         self.wait_until(|| has_moved() && roles().all(|role| self.has_leader(role))).await?;
-        self.epochs = self.present_epochs();
+        self.terms = self.present_terms();
         Ok(())
     }
 
@@ -155,16 +155,13 @@ impl Session<'_> {
         // The controller counts the former process as alive until its session ends.
         let session = self.driver.settings.time("broker.session.timeout.ms", 9000);
         env.sleep(DELETION + DOWNTIME + session).await;
-        self.wait_until(|| {
-            self.brokers().all(|broker| self.is_running(broker) && self.view(|view| view.is_active(broker)))
-        })
-        .await?;
+        self.wait_until(|| self.brokers().into_iter().all(|broker| self.is_active(broker))).await?;
         if deleted.is_err() {
             self.delete_topic(&self.topic).await?;
         }
         self.create_topic(false).await?;
         self.wait_until(|| roles().all(|role| self.has_leader(role))).await?;
-        self.epochs = self.present_epochs();
+        self.terms = self.present_terms();
         Ok(())
     }
 
@@ -186,19 +183,20 @@ impl Session<'_> {
     /// Returns when all brokers know the topic and its leaders serve it.
     pub(super) async fn create_topic(&mut self, is_compacted: bool) -> Result<(), Unknown> {
         if self.driver.controls_cluster {
-            self.wait_until(|| {
-                self.brokers().all(|broker| self.is_running(broker) && self.view(|view| view.is_active(broker)))
-            })
-            .await?;
+            self.wait_until(|| self.brokers().into_iter().all(|broker| self.is_active(broker))).await?;
         }
         let policy = ("cleanup.policy", if is_compacted { "compact,delete" } else { "delete" });
         let is_tiered = !is_compacted && self.driver.settings.has_object_store();
         let config =
             TOPIC_CONFIG.into_iter().chain([policy]).chain(is_tiered.then_some(TIERED_CONFIG).into_iter().flatten());
+        // Another broker may know none of these settings.
+        let config = config.filter(|setting| !self.driver.is_black_box || is_compacted && *setting == policy);
+        let system = self.driver.caller.scenario.cluster.software.system.as_ref();
+        let replicas = system.map_or(self.brokers().len().min(3) as u32, |system| system.replication_factor);
         let topic = CreatableTopic::default()
             .with_name(to_topic_name(&self.topic))
             .with_num_partitions(PARTITIONS as i32)
-            .with_replication_factor(self.brokers().count().min(3) as i16)
+            .with_replication_factor(replicas as i16)
             .with_configs(
                 config
                     .map(|(key, value)| {
@@ -225,14 +223,14 @@ impl Session<'_> {
     }
 
     async fn is_topic_ready(&self) -> Result<bool, Unknown> {
-        for broker in self.brokers().filter(|broker| self.is_running(*broker)) {
-            let topic = MetadataRequestTopic::default().with_name(Some(to_topic_name(&self.topic)));
-            let request =
-                MetadataRequest::default().with_allow_auto_topic_creation(false).with_topics(Some(vec![topic]));
-            let found = call!(self, self.admin_route(broker, ApiKey::Metadata), Metadata, request).topics.pop();
+        for broker in self.brokers().into_iter().filter(|broker| self.is_running(*broker)) {
+            let found = self.metadata(broker).await?.topics.pop();
             if found.is_none_or(|found| from_uuid(found.topic_id) != self.topic_id) {
                 return Ok(false);
             }
+        }
+        if self.driver.is_black_box {
+            self.find_coordinators().await?;
         }
         let is_observed = self.view(|view| view.topic_id(self.topic.as_str())) == Some(self.topic_id);
         Ok(is_observed && Box::pin(self.snapshot(&[])).await.is_ok())

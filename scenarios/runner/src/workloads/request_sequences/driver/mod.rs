@@ -4,6 +4,7 @@ mod events;
 mod groups;
 mod logs;
 mod progress;
+mod roles;
 mod session;
 mod settings;
 mod transactions;
@@ -46,6 +47,8 @@ pub(super) struct Driver {
     settings: Settings,
     /// Nothing else disturbs the cluster, so the sequences may restart brokers, and every wait must end.
     controls_cluster: bool,
+    /// Only responses show the state of the brokers. They are assumed to have Kafka's default settings.
+    is_black_box: bool,
     /// The topics of earlier sequences that may still exist.
     leftovers: Vec<TopicName>,
     broker: NodeId,
@@ -54,9 +57,15 @@ pub(super) struct Driver {
 impl Driver {
     pub(super) fn new(caller: Caller) -> Self {
         let config = ClientConfig { request_timeout: REQUEST_TIMEOUT, ..Caller::config(&caller.scene) };
+        let is_black_box = caller.scene.shared.behavior().is_black_box();
         Driver {
+            is_black_box,
             clients: std::array::from_fn(|_| caller.scene.client_of(caller.env.clone(), config.clone())),
-            settings: Settings(properties(&caller.scenario, NodeId(1))),
+            settings: if is_black_box {
+                Settings::default()
+            } else {
+                Settings(properties(&caller.scenario, NodeId(1)))
+            },
             controls_cluster: controls_cluster(&caller.scenario),
             leftovers: Vec::new(),
             broker: NodeId(1),
@@ -84,7 +93,10 @@ impl Driver {
             let model = session.begin().await?;
             progress.play(&mut session, model, sequence, is_over).await
         };
-        let result = Box::pin(result).await;
+        let mut result = Box::pin(result).await;
+        if self.is_black_box && matches!(result, Err(Stop::Differs(_))) && !Box::pin(session.has_same_roles()).await {
+            result = Err(Stop::Unknown);
+        }
         let is_deleted = has_cleaned_up && Box::pin(session.finish()).await.is_ok();
 
         let topic = session.topic;
@@ -94,7 +106,8 @@ impl Driver {
         match result {
             Ok(()) => {
                 self.caller.scene.recorder.count_sequence();
-                self.caller.report(Answer::Sequence { requests: Vec::new(), difference: None });
+                let answer = Answer::Sequence { requests: Vec::new(), difference: None };
+                self.caller.scene.shared.sequence_ended(self.caller.call, answer);
                 Ending::Agrees
             }
             Err(Stop::Unknown) => {

@@ -1,12 +1,11 @@
 //! The names of one sequence, and the way of its requests to their brokers.
 
 use super::super::model::Model;
-use super::super::operations::{PARTITIONS, PRODUCERS, Protocol, Role};
+use super::super::operations::{PRODUCERS, Protocol, Role};
 use super::super::steps::{Reply, Snapshot, Step};
 use super::Driver;
-use crate::cluster::{PartitionView, View};
-use broker_core::coordinator::partition_of;
-use broker_types::{CoordinatorKind, ErrorCode as E, GroupId, LeaderEpoch, MonoTime, NodeId, TopicId, TopicName, Uuid};
+use super::roles::Term;
+use broker_types::{ErrorCode as E, GroupId, MonoTime, NodeId, TopicId, TopicName, Uuid};
 use broker_wire::api_versions::highest_common_version;
 use broker_wire::messages::convert::text;
 use broker_wire::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
@@ -99,9 +98,9 @@ pub(super) struct Session<'a> {
     pub(super) topic_id: TopicId,
     pub(super) group: GroupId,
     versions: ApiVersionsResponse,
-    /// The leader epochs of all roles, after the last event of the sequence.
-    pub(super) epochs: Vec<Option<LeaderEpoch>>,
-    began: MonoTime,
+    /// The terms of all roles, after the last event of the sequence.
+    pub(super) terms: Vec<Option<Term>>,
+    pub(super) began: MonoTime,
 }
 
 impl<'a> Session<'a> {
@@ -113,7 +112,7 @@ impl<'a> Session<'a> {
             topic_id: Uuid::ZERO,
             group: name.as_str().into(),
             versions: ApiVersionsResponse::default(),
-            epochs: Vec::new(),
+            terms: Vec::new(),
             began: driver.caller.env.mono(),
         }
     }
@@ -143,7 +142,7 @@ impl<'a> Session<'a> {
 
         self.create_topic(false).await?;
         let idempotent = self.new_producer().await?;
-        self.epochs = self.present_epochs();
+        self.terms = self.present_terms();
         let removes_unused_groups =
             !self.driver.controls_cluster && caller.scene.shared.behavior().deletes_groups_with_topics;
         Ok(Model::new(self.driver.settings.rules(can_bump_epochs, removes_unused_groups), idempotent))
@@ -151,7 +150,7 @@ impl<'a> Session<'a> {
 
     /// Aborts the open transactions, and deletes the topic.
     pub(super) async fn finish(&self) -> Result<(), Unknown> {
-        for producer in (0..PRODUCERS).take_while(|_| !self.epochs.is_empty()) {
+        for producer in (0..PRODUCERS).take_while(|_| !self.terms.is_empty()) {
             // A coordinator that this request does not reach aborts the transaction after its timeout.
             let _ = self.send(0, &Step::InitProducer { producer, claim: None, bumps_epoch: false }, 0).await;
         }
@@ -244,7 +243,7 @@ impl<'a> Session<'a> {
         versions: RangeInclusive<i16>,
         choice: u16,
     ) -> Result<Route, Unknown> {
-        let broker = self.view(|view| self.partition(view, role)?.leader).ok_or(Unknown(E::LeaderNotAvailable))?;
+        let broker = self.broker_of(role).ok_or(Unknown(E::LeaderNotAvailable))?;
         let offered = self.versions.api_keys.iter().find(|offered| offered.api_key == api as i16);
         let oldest = offered.map_or(0, |offered| offered.min_version).max(*versions.start());
         let newest = highest_common_version(api, &self.versions).unwrap_or(-1).min(*versions.end());
@@ -256,45 +255,4 @@ impl<'a> Session<'a> {
     pub(super) fn has_api(&self, api: ApiKey) -> bool {
         highest_common_version(api, &self.versions).is_some()
     }
-
-    pub(super) fn view<T>(&self, look: impl FnOnce(&View) -> T) -> T {
-        self.driver.caller.scene.shared.view(|view| look(view))
-    }
-
-    pub(super) fn brokers(&self) -> impl Iterator<Item = NodeId> + use<> {
-        (1..=self.driver.caller.scene.bootstrap.len() as i32).map(NodeId)
-    }
-
-    pub(super) fn is_running(&self, broker: NodeId) -> bool {
-        self.driver.caller.scene.shared.is_running(broker)
-    }
-
-    pub(super) fn any_broker(&self) -> Result<NodeId, Unknown> {
-        let is_active = |broker: &NodeId| self.is_running(*broker) && self.view(|view| view.is_active(*broker));
-        self.brokers().find(is_active).ok_or(Unknown(E::BrokerNotAvailable))
-    }
-
-    /// The partition whose leader has a role.
-    pub(super) fn partition<'v>(&self, view: &'v View, role: Role) -> Option<&'v PartitionView> {
-        let (kind, name) = match role {
-            Role::Leader(partition) => return view.partition(self.topic.as_str(), partition as i32),
-            Role::GroupCoordinator => (CoordinatorKind::Group, self.group.to_string()),
-            Role::TransactionCoordinator(producer) => (CoordinatorKind::Transaction, self.transactional_id(producer)),
-        };
-        view.partition(kind.topic(), partition_of(&name, view.partition_count(kind.topic()) as i32))
-    }
-
-    pub(super) fn present_epochs(&self) -> Vec<Option<LeaderEpoch>> {
-        self.view(|view| roles().map(|role| Some(self.partition(view, role)?.leader_epoch)).collect())
-    }
-
-    /// Whether only the sequence has changed its state: no other election has happened, and nothing can have expired.
-    pub(super) fn is_undisturbed(&self) -> bool {
-        self.present_epochs() == self.epochs && self.now().since(self.began) < self.driver.settings.lifetime()
-    }
-}
-
-pub(super) fn roles() -> impl Iterator<Item = Role> {
-    let coordinators = (0..PRODUCERS).map(Role::TransactionCoordinator).chain([Role::GroupCoordinator]);
-    (0..PARTITIONS).map(Role::Leader).chain(coordinators)
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The content of `server.properties`.
+#[derive(Default)]
 pub(super) struct Settings(pub(super) BTreeMap<String, String>);
 
 impl Settings {
