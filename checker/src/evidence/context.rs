@@ -364,6 +364,9 @@ pub struct Context {
     /// The guarantees that no workload could test on this cluster, each with the reason.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub untested: Vec<String>,
+    /// No client outside the history has committed an offset of its groups. A history with a ledger need not say so.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_all_commits: bool,
     /// The history was built from requests and responses, so it has no seeks, and no records that were delivered to a member.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_from_wire: bool,

@@ -93,6 +93,10 @@ impl Context {
         })
     }
 
+    pub(crate) fn knows_all_commits(&self) -> bool {
+        (self.has_all_commits || self.ledger.is_some()) && self.incomplete.is_none()
+    }
+
     /// Whether the generations of a group at these two times cannot be compared.
     pub(crate) fn has_deleted_group(
         &self,

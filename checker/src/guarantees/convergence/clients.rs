@@ -61,6 +61,8 @@ pub(crate) fn check(end: &EndState, ctx: &Context, reach: &Reach, out: &mut Find
             out.find(FATAL_ERROR, ctx, loss, Some(failure.at), || {
                 let cause = if loss.is_some() && reached.is_none() {
                     "a late EndTxn had ended its transaction"
+                } else if failure.was_disturbed {
+                    "a fault had disturbed the client, but no fault leads to this error"
                 } else {
                     "no fault or timeout explains that"
                 };

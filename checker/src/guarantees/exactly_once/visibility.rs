@@ -161,8 +161,9 @@ fn offsets(index: &Index<'_>, ctx: &Context) -> CheckResult {
         let returned = index.ended(at).unwrap_or(SimTime(u64::MAX));
         for (partition, offset) in offsets.iter().filter_map(|(partition, offset)| Some((partition, (*offset)?))) {
             let known = commits.get(&(group.as_str(), *partition, offset)).map(Vec::as_slice).unwrap_or_default();
-            // `lost-offset` judges an offset without a commit.
-            if known.is_empty() {
+            // `lost-offset` judges an offset that nobody has committed yet.
+            let is_later = |commit: &u32| returned < index.op(*commit).invoked;
+            if known.is_empty() || ctx.knows_all_commits() && known.iter().all(is_later) {
                 continue;
             }
             let reach = result.case(ctx, index.reached(&[Scope::Group(group)], at), 1);

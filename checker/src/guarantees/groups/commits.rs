@@ -193,22 +193,27 @@ fn check_overlaps(
     }
 }
 
-/// Somebody has committed each offset that a fetch returns, also after a loss. Only a history with a ledger has all commits: in
-/// others, the group may have further members.
+/// Somebody has committed each offset that a fetch returns, also after a loss. In a history of other clients, the group
+/// may have further members.
 fn check_sources(index: &Index<'_>, ctx: &Context, group: &GroupView, result: &mut CheckResult) {
     // A commit names its topic, which may have been created again since its client saw it.
     let key =
         |partition: &TopicIdPartition, offset: Offset| (offset, partition.partition, ctx.topics.get(&partition.topic));
     let commits = group.commits.iter().filter(|at| index.op(**at).outcome != Outcome::Fail);
-    let mut known: Vec<_> =
-        commits.flat_map(|at| &index.commit(*at).offsets).map(|(of, offset)| key(of, *offset)).collect();
+    let keys_of = |at: &u32| {
+        let invoked = index.op(*at).invoked;
+        index.commit(*at).offsets.iter().map(move |(of, offset)| (key(of, *offset), invoked))
+    };
+    let mut known: Vec<_> = commits.flat_map(keys_of).collect();
     known.sort();
     for at in &group.fetches {
         for (partition, offset) in index.fetch(*at).offsets.iter().filter_map(|(of, offset)| Some((of, (*offset)?))) {
-            if known.binary_search(&key(partition, offset)).is_ok() {
+            let (wanted, returned) = (key(partition, offset), index.ended(*at).unwrap_or(NEVER));
+            let first = known.get(known.partition_point(|(other, _)| *other < wanted));
+            if first.is_some_and(|(other, invoked)| *other == wanted && *invoked <= returned) {
                 continue;
             }
-            if ctx.ledger.is_none() || ctx.incomplete.is_some() {
+            if !ctx.knows_all_commits() {
                 result.not_judge(NO_EVIDENCE, 1);
                 continue;
             }

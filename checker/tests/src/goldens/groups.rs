@@ -371,6 +371,19 @@ fn a_generation_repeats_only_after_its_own_group_was_deleted() {
 }
 
 #[test]
+fn an_offset_that_nobody_has_committed_yet_fails_if_the_history_has_all_commits() {
+    let fails = |story: Story, has_all_commits| {
+        let checks = check_history(&story.history, &Context { has_all_commits, ..ctx() });
+        ["lost-offset", "aborted-offset"].map(|check| fired(&checks).contains(&check))
+    };
+    let fetched = |story: Story| story.op(5, OK, reported_offset(false, Some(0)));
+    assert_eq!(fails(fetched(Story::new()), false), [false, false]);
+    assert_eq!(fails(fetched(Story::new()), true), [true, false]);
+    assert_eq!(fails(fetched(Story::new()).op(5, OK, commit(1, 0)), true), [true, false]);
+    assert_eq!(fails(fetched(Story::new().op(5, OK, commit(1, 0))), true), [false, false]);
+}
+
+#[test]
 fn a_late_assignment_of_a_deleted_group_takes_nothing_over() {
     let history = succeeded(Classic, 4, OK).history;
     let first = history.ops[1].invoked;

@@ -73,7 +73,8 @@ fn workload(word: &str, fields: &str) -> String {
 }
 
 fn producers(dice: &mut Dice) -> String {
-    let (clients, rate) = (dice.between(1, 3), dice.of([20, 40, 80]));
+    let clients = dice.between(1, 5);
+    let rate = dice.of([20, 40, 80]);
     let (linger, timeout) = (dice.of(["0ms", "5ms", "100ms"]), dice.of(["1s", "5s", "30s"]));
     let compression = dice.of(["none", "none", "gzip", "lz4"]);
     let batching = format!("linger = '{linger}', compression = '{compression}', request-timeout = '{timeout}'");

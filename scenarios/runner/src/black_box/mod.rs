@@ -73,6 +73,7 @@ impl<'a> BlackBox<'a> {
             nodes: brokers.keys().map(|node| (*node, format!("broker-{node}"))).collect(),
             allowed: Allowed::NoLoss,
             read_deadline: Some(READ_DEADLINE),
+            has_all_commits: true,
             ..Context::default()
         };
         let features = BrokerFeatures(versions);

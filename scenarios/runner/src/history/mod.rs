@@ -1,5 +1,6 @@
 //! Records what clients do and get, as a history for the judge.
 
+mod generations;
 mod groups;
 mod names;
 mod polls;
@@ -8,6 +9,7 @@ mod value;
 pub mod wire;
 mod work;
 
+pub(crate) use generations::MemberRequest;
 pub use value::{digest, value_bytes};
 pub(crate) use value::{record_id, tombstone_header};
 pub(crate) use work::Work;
@@ -57,6 +59,7 @@ struct Inner {
     topics: LeanMap<TopicName, TopicId>,
     polling: Vec<checker::PollingSpan>,
     members: MemberNotes,
+    generations: generations::Generations,
     partition_lists: checker::PartitionLists,
 }
 
@@ -370,7 +373,11 @@ impl Recorder {
     pub(crate) fn complete(&self, context: checker::Context) -> checker::Context {
         let (polling, members) = self.with(|inner| (inner.polling.clone(), inner.members.clone()));
         let MemberNotes { slow_polls, skipped, kept_positions } = members;
-        checker::Context { polling, slow_polls, skipped, kept_positions, ..context }
+        let mut context = checker::Context { polling, slow_polls, skipped, kept_positions, ..context };
+        if context.ledger.is_none() {
+            self.with(|inner| inner.generations.add_to(&mut context));
+        }
+        context
     }
 
     /// The number of acknowledged records and of records returned to consumers.

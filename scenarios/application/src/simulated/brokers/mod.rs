@@ -175,12 +175,13 @@ impl Clients for SystemNodes {
         self.state().supervisor = None;
     }
 
-    fn judge(&self, _seen: &Seen<'_>, _cluster_failed: bool) -> Judged {
+    fn judge(&self, seen: &Seen<'_>, _cluster_failed: bool) -> Judged {
         let mut judged = Judged::default();
         let activity = self.outside.activity();
         activity.assertions.judge(&|index| self.application.members[index].name.clone(), &mut judged);
         judged.gaps.extend(activity.notices.exceeded_limits());
-        judged.lines.extend(black_box::untested(&self.system).iter().map(|what| format!("Not tested: {what}.")));
+        let untested = [black_box::untested(&self.system), seen.ctx.untested.clone()].concat();
+        judged.lines.extend(untested.iter().map(|what| format!("Not tested: {what}.")));
         judged
     }
 }

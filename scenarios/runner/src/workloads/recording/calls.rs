@@ -71,6 +71,7 @@ pub(crate) fn listener(
         }
         let rack = if let Request::Fetch(body) = request { body.rack_id.as_str().to_owned() } else { String::new() };
         let lookup = if follows_responses { Lookup::of(request) } else { None };
+        let of_member = crate::history::MemberRequest::of(sent, request);
         Some(Box::new(move |result: Result<&Response, WaitEnd>| {
             let response = result.ok();
             let (scene, client_id, replies, host, routes) = &*client;
@@ -78,6 +79,9 @@ pub(crate) fn listener(
                 scene.shared.follow_response(lookup, response);
             }
             let call = Call { broker, sent, ended: scene.now() };
+            if let Some((request, response)) = of_member.zip(response) {
+                scene.recorder.member_answered(request, call.ended, response);
+            }
             let reply = replies.complete(scene, call.broker, expected, response);
             if let Some((host, waiting)) = host.as_ref().zip(waiting) {
                 scene.note_reply(host, waiting, call, &reply, result.err().unwrap_or(WaitEnd::Over));
