@@ -5,7 +5,6 @@ mod changes;
 pub(crate) mod failure;
 mod guests;
 pub(crate) mod harms;
-mod host_output;
 pub mod impact;
 mod kafka;
 pub(crate) mod states;

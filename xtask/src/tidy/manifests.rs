@@ -81,6 +81,7 @@ const ONLY_IN: &[(&str, &[&str])] = &[
             "broker-server",
             "broker-client",
             "sim",
+            "scenarios",
             "scenarios-runner",
             "scenarios-apache",
             "scenarios-application",
@@ -127,8 +128,8 @@ pub(super) fn check(file: &str, text: &str) -> Vec<Finding> {
         if name == "broker-node" && BINARY_ONLY.contains(&dependency.as_str()) {
             find(format!("only broker-server may use {dependency}"));
         }
-        // The program `broker` has a runtime, and `trial serve` starts processes.
-        let has_runtime = ["broker-server", "scenarios-application"].contains(&name);
+        // The programs `broker` and `planted-broker` have a runtime, and `trial serve` starts processes.
+        let has_runtime = ["broker-server", "scenarios", "scenarios-application"].contains(&name);
         if dependency == "tokio" && !has_runtime && spec.get("features").is_some() {
             find("libraries may only use the features `sync` and `io-util` of tokio".to_owned());
         }

@@ -208,7 +208,8 @@ fn check_sources(index: &Index<'_>, ctx: &Context, group: &GroupView, result: &m
     known.sort();
     for at in &group.fetches {
         for (partition, offset) in index.fetch(*at).offsets.iter().filter_map(|(of, offset)| Some((of, (*offset)?))) {
-            let (wanted, returned) = (key(partition, offset), index.ended(*at).unwrap_or(NEVER));
+            let wanted = key(partition, offset);
+            let returned = index.ended(*at).unwrap_or(NEVER);
             let first = known.get(known.partition_point(|(other, _)| *other < wanted));
             if first.is_some_and(|(other, invoked)| *other == wanted && *invoked <= returned) {
                 continue;

@@ -344,7 +344,8 @@ async fn admission(around: &Surroundings, application: &Application) -> Result<(
 
 /// Gives the hosts what their setups have left. Returns the index of a member whose setup has failed, and how.
 fn take_over(world: &World, outside: &Outside, hosts: &[HostId], prepared: &Prepared) -> Option<(usize, String)> {
-    let (mut activity, start) = (outside.activity(), checker::SimTime(0));
+    let mut activity = outside.activity();
+    let start = checker::SimTime(0);
     prepared.assertions.iter().for_each(|(writer, bytes)| activity.assertions.write(*writer, start, bytes));
     for (index, host) in hosts.iter().enumerate() {
         environment::fill_disk(world, *host, &prepared.disks[index]);

@@ -1,6 +1,5 @@
 //! Reads the file of `--system`. Its errors quote no line, because a line can have a password.
 
-use super::brokers::BrokerKeys;
 use crate::services::container::Container;
 use crate::services::member::{Member, Role, in_shell};
 use crate::services::mount::{Kind, Mount};
@@ -70,8 +69,8 @@ pub fn read_system(path: &Path) -> Result<System, String> {
     read(path, |text| Ok((parse(text)?, ()))).map(|(system, ())| system)
 }
 
-/// Reads a system whose services are the brokers and their dependencies.
-pub(super) fn read_brokers(path: &Path) -> Result<(System, BrokerKeys), String> {
+/// Reads a system whose services are the brokers and their dependencies. `K` has the keys of `[kafka]`.
+pub(super) fn read_brokers<K: serde::de::DeserializeOwned + Default>(path: &Path) -> Result<(System, K), String> {
     // The simulation has no brokers of its own then.
     let reserved = Vec::from_iter(RESERVED.into_iter().filter(|name| !["broker", "controller"].contains(name)));
     read(path, |text| parse_with(text, &reserved).map(|(system, keys)| (system, Option::unwrap_or_default(keys))))

@@ -64,7 +64,8 @@ struct Clients {
 }
 
 fn topic(dice: &mut Dice, system: &BrokerSystem, name: &str) -> String {
-    let (partitions, replicas) = (dice.between(1, 3), system.replication_factor);
+    let partitions = dice.between(1, 3);
+    let replicas = system.replication_factor;
     format!("[[topic]]\nname = '{name}'\npartitions = {partitions}\nreplication-factor = {replicas}\n")
 }
 
@@ -75,7 +76,8 @@ fn workload(word: &str, fields: &str) -> String {
 fn producers(dice: &mut Dice) -> String {
     let clients = dice.between(1, 5);
     let rate = dice.of([20, 40, 80]);
-    let (linger, timeout) = (dice.of(["0ms", "5ms", "100ms"]), dice.of(["1s", "5s", "30s"]));
+    let linger = dice.of(["0ms", "5ms", "100ms"]);
+    let timeout = dice.of(["1s", "5s", "30s"]);
     let compression = dice.of(["none", "none", "gzip", "lz4"]);
     let batching = format!("linger = '{linger}', compression = '{compression}', request-timeout = '{timeout}'");
     workload("produce", &format!("topic = '{TOPIC}', clients = {clients}, rate = '{rate}/s', {batching}"))
@@ -169,7 +171,8 @@ impl Faults<'_> {
     fn stop(&mut self, time: &str) -> Option<String> {
         use FaultKind::{Crash, PowerLoss, Shutdown, Wipe};
         let kind = self.dice.of([Crash, Crash, Shutdown, PowerLoss, PowerLoss, Wipe]);
-        let (word, all) = (kind.word(), self.system.brokers.len() as u32);
+        let word = kind.word();
+        let all = self.system.brokers.len() as u32;
         let most = self.most_stopped.min(self.system.survives.of(kind)?.1);
         let hits_all = most == all && self.dice.percent(20);
         let stopped = if hits_all { all } else { all.min(self.stopped + 1) };

@@ -129,7 +129,8 @@ mod tests {
     fn kafkas_own_validation_accepts_the_settings_of_200_draws() {
         let version = std::env::var("KAFKA_VERSION").unwrap_or("4.3.1".to_owned());
         let kafka = Apache::find(&version, &Tuning::default()).unwrap().0;
-        let (software, folder) = (Software::of_apache(kafka.clone()), tempfile::tempdir().unwrap());
+        let software = Software::of_apache(kafka.clone());
+        let folder = tempfile::tempdir().unwrap();
         // Small draws are some of these, but the search for them is slow in a debug build.
         let draws = (5000..MAX_DRAWS)
             .filter_map(|seed| Some((seed, adapt(&software, &Config::new(), crate::swarm::draw(seed), seed)?)));

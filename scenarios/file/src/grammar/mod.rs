@@ -12,6 +12,7 @@ pub(crate) mod preset;
 pub(crate) mod run;
 pub(crate) mod scenario;
 pub(crate) mod schema;
+mod software_choice;
 pub(crate) mod timers;
 pub(crate) mod values;
 pub(crate) mod workload;

@@ -57,7 +57,8 @@ impl<'a> BlackBox<'a> {
         progress: Progress<'a>,
     ) -> Result<Self, String> {
         let client = scene.client(env.clone(), "admin");
-        let (admin, deadline) = (client.admin(), env.mono() + patience);
+        let admin = client.admin();
+        let deadline = env.mono() + patience;
         let (brokers, versions) = loop {
             match env.until(deadline, try_join(admin.brokers(), admin.common_versions())).await {
                 // A broker can answer before it has joined its cluster.
@@ -101,7 +102,7 @@ impl<'a> BlackBox<'a> {
         let of_clients = scenario.workloads.iter().filter_map(|workload| Some(workload.transactional()?.version));
         self.context.transaction_version = TransactionVersion(of_clients.fold(of_cluster, u8::min));
         self.context.defaults = crate::partition_rules::partition(scenario, scenario.topics.first());
-        self.context.conserved_total = crate::phases::conserved_total(scenario);
+        self.context.conserved_total = workloads::conserved_total(scenario);
         Ok(())
     }
 
@@ -144,13 +145,15 @@ impl<'a> BlackBox<'a> {
 
     /// Waits for `count` clients without a group, which were asked to stop.
     pub(crate) async fn finish_clients(&mut self, scenario: &Scenario, count: usize) {
-        let (shared, limit) = (self.scene.shared.clone(), time_limits::clients(scenario));
+        let shared = self.scene.shared.clone();
+        let limit = time_limits::clients(scenario);
         self.finish("waiting for the last responses", limit, || shared.clients_done() as usize >= count).await;
     }
 
     /// Asks the members of groups to leave, and waits for them.
     pub(crate) async fn finish_members(&mut self, scenario: &Scenario) {
-        let (shared, limit) = (self.scene.shared.clone(), time_limits::clients(scenario));
+        let shared = self.scene.shared.clone();
+        let limit = time_limits::clients(scenario);
         shared.members.finish();
         self.finish("waiting for the groups", limit, || shared.members.have_finished()).await;
     }
@@ -169,7 +172,8 @@ impl<'a> BlackBox<'a> {
         let give_up = self.env.mono() + LONGEST_READ;
         for (id, name) in self.context.topics.clone() {
             let read = |isolation| {
-                let (env, scene) = (self.env.clone(), self.scene.clone());
+                let env = self.env.clone();
+                let scene = self.scene.clone();
                 let deadline = give_up.max(env.mono() + RESPONSE);
                 let reading = workloads::read_to_end(env, scene, name.as_str().into(), isolation, deadline);
                 self.during("reading everything again", reading)

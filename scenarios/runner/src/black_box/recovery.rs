@@ -113,7 +113,8 @@ impl BlackBox<'_> {
     }
 
     async fn await_group(&self, group: &GroupId, ends: &Ends, deadline: MonoTime) -> Vec<Canary> {
-        let (admin, session) = (self.client.admin(), self.scene.recorder.session());
+        let admin = self.client.admin();
+        let session = self.scene.recorder.session();
         let partitions = Vec::from_iter(ends.keys().cloned());
         let requires_stable = self.features.lacks(Feature::OffsetsInTransactions).is_none();
         loop {

@@ -31,7 +31,8 @@ pub fn refusals(system: &BrokerSystem, scenario: &Scenario) -> Vec<String> {
 }
 
 fn of_settings(scenario: &Scenario) -> Vec<Refusal> {
-    let (cluster, expect) = (&scenario.cluster, &scenario.expect);
+    let cluster = &scenario.cluster;
+    let expect = &scenario.expect;
     let usual = Cluster::default();
     let has_features = cluster.wanted_transaction_version().is_some() || cluster.wants_eligible_leaders().is_some();
     let has_layout = !cluster.racks.is_empty() || cluster.log_dirs != usual.log_dirs;
@@ -134,7 +135,8 @@ fn of_target(system: &BrokerSystem, target: &Target) -> Option<Refusal> {
 fn targets(scenario: &Scenario) -> Vec<(FaultKind, Target, bool)> {
     let mut all = Vec::new();
     for (index, mut action) in scenario.actions().enumerate() {
-        let (kind, nemesis) = (action.kind(), index.checked_sub(scenario.steps.len()));
+        let kind = action.kind();
+        let nemesis = index.checked_sub(scenario.steps.len());
         let is_repeated = nemesis.is_some() || matches!(action, Action::RollingRestart(_));
         all.extend(action.targets_mut().into_iter().map(|target| (kind, target.clone(), is_repeated)));
         let pool = nemesis.iter().flat_map(|index| &scenario.nemesis[*index].pool().nodes.0);

@@ -120,7 +120,7 @@ impl Shared {
         self.with(|inner| look(&inner.view))
     }
 
-    pub(crate) fn follow_response(&self, lookup: state::advertised::Lookup, response: &broker_wire::Response) {
+    pub(crate) fn follow_response(&self, lookup: state::view::advertised::Lookup, response: &broker_wire::Response) {
         self.with(|inner| inner.view.follow_response(lookup, response));
     }
 

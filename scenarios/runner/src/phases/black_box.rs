@@ -54,8 +54,9 @@ async fn boot<'a>(setup: &'a Setup, progress: Progress<'a>) -> Result<BlackBox<'
     cluster.context.nodes.clear();
     for (id, address) in &cluster.brokers {
         let Some(node) = scene.shared.view(|view| view.advertised.hosts.get(&address.host).copied()) else {
-            let (host, port) = (&address.host, address.port);
-            return Err(format!("node {id} advertises {host}:{port}, which is no host of `brokers`"));
+            let host = &address.host;
+            let port = address.port;
+            return Err(format!("node {id} advertises {host}:{port}, which is not a host of `brokers`"));
         };
         // A standby can take over the id of its primary.
         if cluster.brokers.len() >= setup.cluster.hosts.len() {

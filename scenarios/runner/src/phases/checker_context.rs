@@ -7,7 +7,7 @@ use crate::node_names::node_name;
 pub(super) use crate::partition_rules::{coordinators_topic, partition};
 use broker_types::observation::CoordinatorKind;
 use checker::{Allowed, Cleanup, Context, CoordinatorTimers, TransactionVersion};
-use scenarios_file::{Action, Allowed as FileAllowed, Scenario, Workload};
+use scenarios_file::{Action, Allowed as FileAllowed, Scenario};
 use std::time::Duration;
 
 /// The context in which the run is judged, without its topics: they get their ids later.
@@ -41,7 +41,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule, behavior: &Behav
         coordinator_timers: coordinator_timers(scenario),
         quorum_fetch_timeout: Some(Duration::from_millis(millis(scenario, "controller.quorum.fetch.timeout.ms", 2000))),
         recovery_timers: Some(time_limits::recovery_timers(scenario)),
-        conserved_total: conserved_total(scenario),
+        conserved_total: crate::workloads::conserved_total(scenario),
         transaction_version: transaction_version(scenario, behavior),
         ..Context::default()
     }
@@ -103,15 +103,6 @@ fn transaction_version(scenario: &Scenario, behavior: &Behavior) -> TransactionV
     let clients = scenario.workloads.iter().filter_map(|workload| Some(workload.transactional()?.version));
     let first = scenario.cluster.transaction_version.min(behavior.transaction_version);
     TransactionVersion(changes.chain(clients).fold(first, u8::min))
-}
-
-/// The sum of all balances, if clients move tokens between accounts.
-pub(crate) fn conserved_total(scenario: &Scenario) -> Option<i64> {
-    let banks = scenario.workloads.iter().filter_map(|workload| match workload {
-        Workload::Transfer(transfer) => Some(transfer.total()),
-        _ => None,
-    });
-    banks.reduce(|a, b| a + b)
 }
 
 /// The simulated time that a run may take, from the start of the nodes to the verdict.

@@ -23,7 +23,6 @@ mod waiting;
 mod traffic;
 
 pub use crate::scenario_size::requests_of;
-pub(crate) use checker_context::conserved_total;
 pub use clients::{Clients, Judged, Seen};
 pub use options::thread_cpu;
 pub use options::{Observer, Options, Overtime, Phase, Status};

@@ -24,7 +24,8 @@ pub(crate) async fn send(
     destinations: &[Destination],
     config: ProducerConfig,
 ) -> Vec<Canary> {
-    let (client, idempotent) = (scene.client(env.clone(), "canary"), config.idempotence);
+    let client = scene.client(env.clone(), "canary");
+    let idempotent = config.idempotence;
     let producer = Producer::new(&client, config);
     let session = scene.recorder.session();
     let ids = RefCell::new(ProducerIds::new(scene, session));

@@ -321,3 +321,12 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
     });
     named.collect()
 }
+
+/// The sum of all balances, if clients move tokens between accounts.
+pub(crate) fn conserved_total(scenario: &Scenario) -> Option<i64> {
+    let banks = scenario.workloads.iter().filter_map(|workload| match workload {
+        Workload::Transfer(transfer) => Some(transfer.total()),
+        _ => None,
+    });
+    banks.reduce(|a, b| a + b)
+}

@@ -35,8 +35,8 @@ workload = [{ produce = { topic = "records", rate = "50/s", idempotence = false 
 /// The keys of `[kafka]` in a system file, or of `x-trial` in a Compose file.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
-pub(in crate::simulated) struct BrokerKeys {
-    pub(in crate::simulated) brokers: Vec<String>,
+struct BrokerKeys {
+    brokers: Vec<String>,
     survives: SurvivesKeys,
     replication_factor: Option<NonZeroU16>,
     /// Archives of images, as for `--images`.

@@ -10,7 +10,6 @@ mod dependency_faults;
 mod description;
 mod supervisor;
 
-pub(super) use description::BrokerKeys;
 pub use description::describe;
 
 use super::{Application, Role};
@@ -158,7 +157,8 @@ impl Clients for SystemNodes {
 
     fn work<'a>(&'a self, setup: &'a Setup, schedule: Schedule) -> LocalBoxFuture<'a, Result<Faults<'a>, String>> {
         Box::pin(async move {
-            let (world, shared) = (&setup.cluster.world, &setup.scene.shared);
+            let world = &setup.cluster.world;
+            let shared = &setup.scene.shared;
             self.state().versions = shared.mailbox(|mailbox| mailbox.api_versions.clone()).unwrap_or_default();
             setup.admin.go("faults of dependencies", dependency_faults::follow(world.clone(), shared.clone()));
             self.outside.activity().conversations.clear();

@@ -190,7 +190,8 @@ impl Supervisor {
 
         let mut delay = RESTART_DELAYS[0];
         loop {
-            let (started, signals) = (self.world.now(), stop().process.insert(Signals::default()).clone());
+            let started = self.world.now();
+            let signals = stop().process.insert(Signals::default()).clone();
             let end = self.run_process(index, env, &member.command, signals).await;
             stop().process = None;
             let exit = match end {
@@ -226,7 +227,9 @@ impl Supervisor {
         command: &[String],
         signals: Signals,
     ) -> Result<Exit, String> {
-        let (application, member, host) = (self.application(), &self.directory.members[index], self.hosts[index]);
+        let application = self.application();
+        let member = &self.directory.members[index];
+        let host = self.hosts[index];
         self.directory.listeners().retain(|(other, _)| *other != index);
         if self.is_serving() {
             self.state().restarts.insert(index, self.world.now());

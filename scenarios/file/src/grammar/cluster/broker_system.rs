@@ -1,14 +1,9 @@
 //! A Kafka-compatible broker that a system file or a Compose file describes, as plain data.
 
-use crate::grammar::scenario::{Allowed, Scenario};
-use crate::grammar::workload::Workload;
-use crate::{ConfigValue, Software};
 use broker_types::NodeId;
 use reports::FaultKind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-const MIN_ISR: &str = "min.insync.replicas";
 
 /// The brokers and their dependencies, what they promise, and what a run without faults has shown about them.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -88,42 +83,5 @@ impl BrokerSystem {
 
     pub fn broker(&self, node: NodeId) -> &SystemHost {
         &self.brokers[crate::node_number(node) as usize - 1]
-    }
-
-    /// Gives a scenario these brokers and their replication. Its coverage points are inside our broker, so they go.
-    fn fit(&self, scenario: &mut Scenario) {
-        let cluster = &mut scenario.cluster;
-        cluster.brokers = self.brokers.len() as u32;
-        cluster.controllers = 0;
-        cluster.config.remove(MIN_ISR);
-
-        for topic in &mut scenario.topics {
-            topic.replication_factor = self.replication_factor;
-            topic.config.remove(MIN_ISR);
-            // Some brokers refuse this setting, and one replica does not need it.
-            if self.replication_factor > 1 {
-                let majority = i64::from(self.replication_factor / 2 + 1);
-                topic.config.insert(MIN_ISR.to_owned(), ConfigValue::Integer(majority));
-            }
-        }
-        for workload in &mut scenario.workloads {
-            if let Workload::Produce(producers) = workload {
-                producers.idempotence &= self.has_idempotence;
-            }
-        }
-
-        scenario.expect.marks.clear();
-        scenario.expect.allowed = Allowed::NoLoss;
-        scenario.run.overtime = false;
-    }
-}
-
-impl Scenario {
-    /// Chooses the broker. The file of a system also decides the nodes and the replication.
-    pub fn use_software(&mut self, software: &Software) {
-        self.cluster.software = software.clone();
-        if let Some(system) = &software.system {
-            system.fit(self);
-        }
     }
 }

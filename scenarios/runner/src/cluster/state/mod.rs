@@ -1,6 +1,5 @@
 //! The state of a running cluster as its nodes report it: roles, topics, settings, and the events that faults wait for.
 
-pub(crate) mod advertised;
 pub mod events;
 pub(crate) mod layout;
 pub(crate) mod situations;

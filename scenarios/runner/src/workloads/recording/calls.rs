@@ -2,7 +2,7 @@
 
 use super::error_codes::{Expected, Replies};
 use super::share_calls;
-use crate::cluster::state::advertised::Lookup;
+use crate::cluster::state::view::advertised::Lookup;
 use crate::workloads::Scene;
 use broker_client::ResponseListener;
 use broker_types::lean::LeanMap;

@@ -243,7 +243,7 @@ fn runnable(mut scenarios: Vec<Named>, software: &Software, is_typed: &dyn Fn(&N
     }
     scenarios.retain(|named| !is_idle(named));
 
-    scenarios.retain(|one| is_typed(one) || one.is_swarm() || can_run_on(software, &one.scenario));
+    scenarios.retain(|named| is_typed(named) || named.is_swarm() || can_run_on(software, &named.scenario));
     if scenarios.is_empty() {
         let why = how_to_ask(software);
         return Err(Error::NothingSelected(format!("this broker can run none of the scenarios; {why}")));

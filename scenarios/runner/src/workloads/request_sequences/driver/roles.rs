@@ -1,24 +1,16 @@
 //! Which broker has each role of a sequence. The nodes report that, or else their responses show it.
 
 use super::super::operations::{PARTITIONS, PRODUCERS, Role};
-use super::session::{Route, Session, Unknown, call};
+use super::session::{Route, Session, Term, Unknown, call};
 use crate::cluster::{PartitionView, View};
 use broker_core::coordinator::partition_of;
-use broker_types::{CoordinatorKind, ErrorCode as E, LeaderEpoch, NodeId};
+use broker_types::{CoordinatorKind, ErrorCode as E, NodeId};
 use broker_wire::messages::convert::{text, to_topic_name};
 use broker_wire::messages::metadata_request::MetadataRequestTopic;
 use broker_wire::messages::{ApiKey, FindCoordinatorRequest, MetadataRequest, MetadataResponse};
 
 /// The last version of FindCoordinator with a single key.
 const SINGLE_KEY: i16 = 3;
-
-/// The time for which one broker has a role.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Term {
-    Epoch(LeaderEpoch),
-    /// No response shows the epoch of a coordinator.
-    Of(NodeId),
-}
 
 pub(super) fn roles() -> impl Iterator<Item = Role> {
     let coordinators = (0..PRODUCERS).map(Role::TransactionCoordinator).chain([Role::GroupCoordinator]);

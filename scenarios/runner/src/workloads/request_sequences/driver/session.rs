@@ -4,8 +4,7 @@ use super::super::model::Model;
 use super::super::operations::{PRODUCERS, Protocol, Role};
 use super::super::steps::{Reply, Snapshot, Step};
 use super::Driver;
-use super::roles::Term;
-use broker_types::{ErrorCode as E, GroupId, MonoTime, NodeId, TopicId, TopicName, Uuid};
+use broker_types::{ErrorCode as E, GroupId, LeaderEpoch, MonoTime, NodeId, TopicId, TopicName, Uuid};
 use broker_wire::api_versions::highest_common_version;
 use broker_wire::messages::convert::text;
 use broker_wire::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
@@ -91,6 +90,14 @@ macro_rules! call {
     };
 }
 pub(super) use call;
+
+/// The time for which one broker has a role.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Term {
+    Epoch(LeaderEpoch),
+    /// No response shows the epoch of a coordinator.
+    Of(NodeId),
+}
 
 pub(super) struct Session<'a> {
     pub(super) driver: &'a Driver,

@@ -1,5 +1,7 @@
 //! What broke in a run, and why: the first violation in time, the life of its record, and what followed from it.
 
+mod host_output;
+
 use crate::analysis::impact::{Entry, Impact, Kind};
 use crate::analysis::timeline;
 use crate::analysis::timeline::faults::phrase;
@@ -218,7 +220,7 @@ pub(crate) fn cause(report: &RunReport, verbose: bool) -> Option<Cause> {
     let subject = first.subject.as_ref();
     if report.run.system.is_some() {
         let sentence = failure(report)?;
-        let lines = super::host_output::timeline(&report.run, first, verbose);
+        let lines = host_output::timeline(&report.run, first, verbose);
         let mut seen = LeanSet::new();
         let evidence = first.evidence.iter().skip(usize::from(speaks_for_itself(first)));
         let evidence = evidence.filter(|line| seen.insert(*line)).cloned().collect();
@@ -423,7 +425,7 @@ fn names(checks: &LeanSet<&str>) -> String {
     }
 }
 
-pub(super) fn fault_number(index: usize, of: usize) -> String {
+fn fault_number(index: usize, of: usize) -> String {
     format!("fault {} of {of}", index + 1)
 }
 
@@ -450,7 +452,7 @@ fn before(report: &RunReport, first: &Violation, concern: &Concern<'_>) -> Vec<L
 }
 
 /// A violation as an event of its own, if it has a time.
-pub(super) fn line_of(violation: &Violation) -> Option<Line> {
+fn line_of(violation: &Violation) -> Option<Line> {
     let what = CheckInfo::find(&violation.check).map_or(violation.guarantee.as_str(), |check| check.failure);
     let at = Some(Duration::from_nanos(violation.at_ns?));
     Some(Line { at, text: what.to_owned(), note: violation.check.clone(), is_violation: true })

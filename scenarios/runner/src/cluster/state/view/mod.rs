@@ -2,6 +2,8 @@
 //!
 //! Faults find their targets here, steps wait for their conditions, and the timeline gets its events. Nothing is judged here.
 
+pub(crate) mod advertised;
+
 use super::events::Events;
 use crate::history::{START, moment};
 use broker_types::lean::LeanMap;
@@ -107,7 +109,7 @@ pub struct View {
     /// When the newest process of each node started, and `metadata_end` at that time.
     pub(crate) starts: LeanMap<NodeId, (sim::SimTime, Offset)>,
     pub(crate) awaited: Events,
-    pub(crate) advertised: super::advertised::Advertised,
+    pub(crate) advertised: advertised::Advertised,
     /// See [`reports::RunRecord::node_errors`].
     pub errors: BTreeMap<NodeId, (Duration, String)>,
     /// The newest producer id of each transactional id.

@@ -1,7 +1,7 @@
 //! The timeline of a failure of another broker. Only its faults, its processes and its output are known.
 
-use super::failure::{Line, fault_number, line_of};
-use super::timeline::faults::{ending, phrase};
+use super::{Line, fault_number, line_of};
+use crate::analysis::timeline::faults::{ending, phrase};
 use crate::model::guests::Guests;
 use crate::model::{RunRecord, merged};
 use crate::text::printable::printable_line;

@@ -2,7 +2,7 @@
 //!
 //! A broker is recognized by its advertised address, because several hosts can have one node id.
 
-use super::view::View;
+use super::View;
 use crate::history::topic_id;
 use broker_types::lean::LeanMap;
 use broker_types::{CoordinatorKind, NodeId, TopicIdPartition};

@@ -1,0 +1,46 @@
+//! What the choice of a broker changes in a scenario.
+
+use super::scenario::{Allowed, Scenario};
+use super::workload::Workload;
+use crate::{BrokerSystem, ConfigValue, Software};
+
+const MIN_ISR: &str = "min.insync.replicas";
+
+impl BrokerSystem {
+    /// Gives a scenario these brokers and their replication. Its coverage points are inside our broker, so they go.
+    fn fit(&self, scenario: &mut Scenario) {
+        let cluster = &mut scenario.cluster;
+        cluster.brokers = self.brokers.len() as u32;
+        cluster.controllers = 0;
+        cluster.config.remove(MIN_ISR);
+
+        for topic in &mut scenario.topics {
+            topic.replication_factor = self.replication_factor;
+            topic.config.remove(MIN_ISR);
+            // Some brokers refuse this setting, and one replica does not need it.
+            if self.replication_factor > 1 {
+                let majority = i64::from(self.replication_factor / 2 + 1);
+                topic.config.insert(MIN_ISR.to_owned(), ConfigValue::Integer(majority));
+            }
+        }
+        for workload in &mut scenario.workloads {
+            if let Workload::Produce(producers) = workload {
+                producers.idempotence &= self.has_idempotence;
+            }
+        }
+
+        scenario.expect.marks.clear();
+        scenario.expect.allowed = Allowed::NoLoss;
+        scenario.run.overtime = false;
+    }
+}
+
+impl Scenario {
+    /// Chooses the broker. The file of a system also decides the nodes and the replication.
+    pub fn use_software(&mut self, software: &Software) {
+        self.cluster.software = software.clone();
+        if let Some(system) = &software.system {
+            system.fit(self);
+        }
+    }
+}
