@@ -28,7 +28,7 @@ command = "exec broker start -c $KAFKA_TRIAL_DIR/node"
 port = 9092
 [service.broker]
 setup = "sed 's/NUMBER/2/; s/ROLE/broker/; s/LISTENER/PLAINTEXT:/' node > $KAFKA_TRIAL_DIR/node; FORMAT"
-command = "exec broker start -c $KAFKA_TRIAL_DIR/node --override advertised.listeners=PLAINTEXT://broker:9092"
+command = "exec broker start -c $KAFKA_TRIAL_DIR/node"
 after = ["controller"]
 [kafka]
 brokers = ["broker:9092"]
@@ -36,7 +36,7 @@ brokers = ["broker:9092"]
 NODE = """
 node.id=NUMBER
 process.roles=ROLE
-listeners=LISTENER//0.0.0.0:9092
+listeners=LISTENER//ROLE:9092
 log.dirs=/kafka-trial/data/logs
 controller.listener.names=CONTROLLER
 controller.quorum.voters=1@controller:9092
@@ -99,7 +99,7 @@ def test_the_verdict_names_what_a_broker_lacks(trial, tmp_path, kfake):
     text = trial("run swarm --seed 1 --kafka broker.toml", 0)
     assert all(f"Not tested: {guarantee}" in text for guarantee in [RETRIES, GROUPS, COPIES]), text
     assert "the broker lacks JoinGroup" in trial("run zombie-member --kafka broker.toml", 14)
-    assert "`survives` has crash = 0" in trial("run leader-crash --kafka broker.toml", 14)
+    assert "`survives` has power-loss = 0" in trial("run leader-crash --kafka broker.toml", 14)
 
 
 def test_sequences_of_requests_find_a_difference_from_kafka_in_responses_alone(trial, tmp_path, kfake):
@@ -135,9 +135,9 @@ def test_a_broker_that_exits_without_a_fault_fails(trial, tmp_path, kfake):
     assert "no-node-failure" in trial("run records.toml --seed 1 --kafka broker.toml", 10)
 
 
-@pytest.mark.parametrize("runs", [6, long(100)])
-def test_our_broker_passes_as_any_other_program(trial, runs):
-    assert f"{runs} pass" in trial(f"explore --swarm --runs {runs} --kafka {EXAMPLES}/brokers/three-nodes.toml", 0)
+@pytest.mark.parametrize("words", ["explore --swarm --runs 6", "run leader-crash --seed 1", long("verify")])
+def test_our_broker_passes_as_any_other_program(trial, words):
+    assert "PASS" in trial(f"{words} --kafka {EXAMPLES}/brokers/three-nodes.toml", 0)
 
 
 def test_a_compose_file_can_describe_the_broker(trial, tmp_path, kfake):

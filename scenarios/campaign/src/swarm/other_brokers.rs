@@ -258,7 +258,7 @@ mod tests {
             dependencies: vec![host(&"store")],
             survives,
             replication_factor: brokers.len() as u32,
-            versions: versions.iter().map(|key| (*key, 9)).collect(),
+            versions: versions.iter().map(|key| (*key, 10)).collect(),
             message_rates: vec![MessageRate { from: "a".to_owned(), to: "store".to_owned(), per_minute: 600 }],
             ..BrokerSystem::default()
         };

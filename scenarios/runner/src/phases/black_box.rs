@@ -7,14 +7,18 @@ use super::options::Phase;
 use super::setup::Setup;
 use super::{outcome, time_limits};
 use crate::black_box::{BlackBox, Progress, RESPONSE};
+use crate::declared::CONVERGES_WITHIN;
 use crate::faults::Faults;
 use crate::faults::nemesis::Schedule;
 use crate::history::START;
 use checker::EndState;
+use checker::RequirementKind::Limit;
 use std::time::Duration;
 
 /// For the dependencies and the brokers to start, and again for each later step of the boot.
 const BOOT: Duration = Duration::from_secs(180);
+/// The least time for each partition to accept a write after the faults. A scenario does not know this broker's timers.
+const RECOVERY: Duration = Duration::from_secs(60);
 
 pub(super) async fn phases(setup: &Setup, clients: &dyn Clients, schedule: Schedule) -> Evidence {
     let Setup { scenario, scene, .. } = setup;
@@ -40,6 +44,9 @@ pub(super) async fn phases(setup: &Setup, clients: &dyn Clients, schedule: Sched
     let lines = faults.lines();
     let mut notes = setup.notes();
     notes.results.extend(faults.results(scenario, &lines));
+    if scenario.expect.converges_within.is_some() {
+        notes.results.push(Limit.skipped(CONVERGES_WITHIN, "no response shows when all replicas have recovered"));
+    }
     notes.faults = lines;
     notes.context = cluster.context.clone();
     notes.evidence(scenario, end, cluster.context.final_reads_reached_end).lacking(cluster.context.incomplete)
@@ -81,7 +88,7 @@ async fn recover(setup: &Setup, cluster: &mut BlackBox<'_>, faults: &mut Faults<
     setup.status.enter(Phase::Heal);
     faults.heal(&setup.cluster.hosts.keys().copied().collect(), time_limits::STOPPING).await;
     setup.note_faults(faults);
-    let deadline = world.now() + time_limits::recovery(scenario);
+    let deadline = world.now() + time_limits::recovery(scenario).max(RECOVERY);
 
     world.sleep(LAST_TRAFFIC).await;
     setup.stop.send(true);

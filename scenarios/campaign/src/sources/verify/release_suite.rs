@@ -154,7 +154,9 @@ impl ReleaseSuite {
         let mut scenarios = BTreeMap::from([(swarm::NAME.to_owned(), Named::swarm().on(software))]);
         for (_, name) in &runs {
             scenarios.entry(name.clone()).or_insert_with(|| {
-                let scenario = scenarios_file::find(name).expect("it was listed").scenario;
+                let mut scenario = scenarios_file::find(name).expect("it was listed").scenario;
+                // Another broker may never send the message that a step waits for. The report counts the effects.
+                scenario.steps.iter_mut().for_each(|step| step.required &= software.system.is_none());
                 Named::for_broker(name, scenario).on(software)
             });
         }
