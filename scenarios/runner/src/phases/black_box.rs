@@ -45,7 +45,12 @@ pub(super) async fn phases(setup: &Setup, clients: &dyn Clients, schedule: Sched
     let mut notes = setup.notes();
     notes.results.extend(faults.results(scenario, &lines));
     if scenario.expect.converges_within.is_some() {
-        notes.results.push(Limit.skipped(CONVERGES_WITHIN, "no response shows when all replicas have recovered"));
+        notes.results.push(
+            Limit.skipped(
+                CONVERGES_WITHIN,
+                "`converges-within` needs the state of all replicas, which no response shows",
+            ),
+        );
     }
     notes.faults = lines;
     notes.context = cluster.context.clone();
