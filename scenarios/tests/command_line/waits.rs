@@ -17,6 +17,26 @@ fn a_reader_without_a_group_has_its_wait_on_the_first_screen_and_can_limit_it() 
 }
 
 #[test]
+fn a_limit_does_not_hold_if_a_fault_has_kept_its_group_from_forming() {
+    let user = User::new();
+    let run = |at: &str, limit: &str, code, phrases: &[&str]| {
+        let text = format!(
+            "name = 'late'\ntopic = [{{ name = 'orders' }}]\nrun.duration = '30s'\nexpect.at-most.{limit}\n\
+             workload = [{{ produce = {{ topic = 'orders', rate = '20/s' }} }}, \
+             {{ consume = {{ topic = 'orders', group = 'billing', members = 1 }} }}]\n\
+             step = [{{ at = '{at}', pause-client = {{ group = 'billing', for = '15s' }} }}]"
+        );
+        user.write("late.toml", &text);
+        user.sees("run late.toml --seed 1", code, phrases);
+    };
+    for limit in ["without-reads = '10s'", "without-consumer = '10s'", "lag = 200"] {
+        run("1s", limit, 11, &["group billing first got partitions at"]);
+    }
+    run("10s", "without-reads = '10s'", 10, &["limits without-reads to 10s"]);
+    run("1s", "without-reads = '25s'", 0, &[]);
+}
+
+#[test]
 fn a_group_waits_for_the_session_of_its_killed_member() {
     let phrases = ["gets no heartbeat from member-1", "expires session.timeout.ms=10000", "for its commit"];
     User::new().sees("run killed-consumer.toml --seed 1 --set session.timeout.ms=10000", 0, &phrases);

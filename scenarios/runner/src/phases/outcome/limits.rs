@@ -1,8 +1,9 @@
 //! The check of `[expect] at-most`.
 
 use broker_types::TopicIdPartition;
+use broker_types::lean::LeanMap;
 use checker::cite;
-use checker::{CheckResult, NO_EVIDENCE, OpKind, RequirementKind};
+use checker::{CheckResult, NO_EVIDENCE, Op, OpKind, Outcome, RequirementKind};
 use reports::impact::{Entry, Impact, Kind};
 use reports::text::{moment, number};
 use reports::{AT_MOST, RunRecord, RunReport};
@@ -36,6 +37,7 @@ pub(crate) fn judge(report: &mut RunReport, scenario: &Scenario) {
         let mut kinds = [kind].into_iter().chain([Kind::UnknownSends, Kind::NeverSent].into_iter().filter(is_implied));
         let doubt = account.doubt(kind).or((kind == Kind::OutOfOrder && !has_copies).then_some("it needs --copies"));
         let doubt = doubt.or_else(|| lacks_clients(&report.run, &shared_topics, kind, topic?));
+        let doubt = doubt.map(str::to_owned).or_else(|| late_group(&report.run, kind, *limit, topic));
 
         if let Some(evidence) = kinds.find_map(|kind| excess(account, kind, key, *limit)) {
             requirements.set(RequirementKind::Limit.violated(key, &format!("{AT_MOST}: {}", evidence[0])));
@@ -82,6 +84,42 @@ fn lacks_clients(run: &RunRecord, shared_topics: &[&str], kind: Kind, topic: &st
         }
         _ => None,
     }
+}
+
+/// A group is measured from its first assignment. If a fault came before that, the time between them may exceed a limit.
+fn late_group(run: &RunRecord, kind: Kind, limit: Limit, topic: Option<&str>) -> Option<String> {
+    if !matches!(kind, Kind::WithoutReads | Kind::WithoutConsumer | Kind::Lag) {
+        return None;
+    }
+    let fault = run.faults.iter().filter(|fault| fault.has_effect()).map(|fault| fault.from).min()?;
+    let mut first_assignments = LeanMap::new();
+    for op in &run.history.ops {
+        let OpKind::Assign(assign) = &op.kind else { continue };
+        let at = Duration::from_nanos(op.invoked.0);
+        for partition in &assign.partitions {
+            let first = first_assignments.entry((assign.group.as_str(), partition.topic)).or_insert(at);
+            *first = at.min(*first);
+        }
+    }
+
+    first_assignments.into_iter().find_map(|((group, id), formed)| {
+        let is_unseen = |op: &&Op| {
+            let is_between = op.returned.is_some_and(|at| (fault..formed).contains(&Duration::from_nanos(at.0)));
+            let is_of_topic = matches!(&op.kind, OpKind::Send(send) if send.partition.topic == id);
+            is_between && is_of_topic && op.outcome == Outcome::Ok
+        };
+        let may_exceed = match limit {
+            _ if topic.is_some_and(|name| run.topics.get(&id).is_none_or(|own| own != name)) => false,
+            Limit::Time(most) => formed.saturating_sub(fault) > most.0,
+            Limit::Count(most) => run.history.ops.iter().filter(is_unseen).count() as u64 > most,
+        };
+        may_exceed.then(|| {
+            let [formed, fault] = [formed, fault].map(moment);
+            format!(
+                "group {group} first got partitions at {formed}, after the fault at {fault}; start the faults later"
+            )
+        })
+    })
 }
 
 /// The evidence, if the run has exceeded a limit. Times are compared before they are rounded.
