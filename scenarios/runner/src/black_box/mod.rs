@@ -66,7 +66,14 @@ impl<'a> BlackBox<'a> {
                 Some(Ok(described)) => break described,
                 Some(Err(error)) if error.code.is_retriable() => env.sleep(TICK).await,
                 Some(Err(error)) => return Err(format!("the cluster cannot be described: {error}")),
-                None => return Err(format!("no response within {} s", patience.as_secs())),
+                None => {
+                    let addresses = Vec::from_iter(scene.bootstrap.iter().map(|(host, port)| format!("{host}:{port}")));
+                    let addresses = addresses.join(" or ");
+                    return Err(format!(
+                        "no response within {} s; does a broker listen on {addresses}?",
+                        patience.as_secs()
+                    ));
+                }
             }
         };
 
