@@ -94,7 +94,8 @@ def test_a_historic_bug_fails_on_its_release_and_passes_with_the_fix(tmp_path, s
 def test_a_scenario_shows_its_finding(tmp_path, scenario, check, name):
     code, report, _ = trial(tmp_path, "run", scenario, "--seed", 1, "--kafka", NEWEST, "--no-files")
     failed = {violation["check"] for violation in report["violations"]}
-    assert code == 10 and check in failed and report["kafka"]["known_bug"] == name, (report["kafka"], failed)
+    # The run can meet another of Kafka's bugs first.
+    assert code == 10 and check in failed and f" {name}:" in report["known"], (report["known"], failed)
 
 
 @pytest.mark.long

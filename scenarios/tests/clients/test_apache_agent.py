@@ -73,10 +73,14 @@ def test_a_probe_without_a_target_turns_its_checks_off_by_name(tmp_path, release
 
 
 @pytest.mark.long
-def test_a_run_goes_on_if_the_agent_cannot_be_built(tmp_path):
+def test_a_run_without_maven_is_refused_unless_it_turns_the_agent_off(tmp_path):
     (tmp_path / "java").symlink_to(shutil.which("java"))
-    code, report, printed = run_one(tmp_path, KAFKA_LIBS, "--cold-jvm", PATH=str(tmp_path), XDG_CACHE_HOME=str(tmp_path))
-    assert (code, report["kafka"]["agent"]) == (0, False) and "needs Maven" in printed
+    bare = {"PATH": str(tmp_path), "XDG_CACHE_HOME": str(tmp_path)}
+    with pytest.raises(AssertionError, match=r"needs Maven.*add --no-agent"):
+        run_one(tmp_path, KAFKA_LIBS, "--cold-jvm", **bare)
+
+    code, report, _ = run_one(tmp_path, KAFKA_LIBS, "--cold-jvm", "--no-agent", **bare)
+    assert (code, report["kafka"]["agent"]) == (0, False)
     assert "--no-agent" in report["reproduce"] and "commit-progress" in turned_off(report)
 
 

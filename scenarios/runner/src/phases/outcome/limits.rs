@@ -86,7 +86,7 @@ fn lacks_clients(run: &RunRecord, shared_topics: &[&str], kind: Kind, topic: &st
     }
 }
 
-/// A group is measured from its first assignment. If a fault came before that, the time between them may exceed a limit.
+/// A group is measured from its first assignment. The time since an earlier fault may exceed a limit.
 fn late_group(run: &RunRecord, kind: Kind, limit: Limit, topic: Option<&str>) -> Option<String> {
     if !matches!(kind, Kind::WithoutReads | Kind::WithoutConsumer | Kind::Lag) {
         return None;
