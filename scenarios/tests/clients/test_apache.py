@@ -34,6 +34,8 @@ BUGS = [
 ]
 # The findings on the newest release: a scenario, a check, and the bug's name.
 SHOWN = [line.split() for line in (EXAMPLES.parent / "catalog/release/known-bugs.txt").read_text().splitlines()]
+# With seed 1, these meet another of Kafka's bugs before their own.
+WITH_SECOND_BUG = ["unclean-election-slow-copy", "voter-sync-error-then-power-loss"]
 # Each needs a rule of the derived facts that our own broker does not exercise.
 PASSING = [
     "idle-partitions",
@@ -94,8 +96,8 @@ def test_a_historic_bug_fails_on_its_release_and_passes_with_the_fix(tmp_path, s
 def test_a_scenario_shows_its_finding(tmp_path, scenario, check, name):
     code, report, _ = trial(tmp_path, "run", scenario, "--seed", 1, "--kafka", NEWEST, "--no-files")
     failed = {violation["check"] for violation in report["violations"]}
-    # The run can meet another of Kafka's bugs first.
     assert code == 10 and check in failed and f" {name}:" in report["known"], (report["known"], failed)
+    assert report["kafka"]["known_bug"] == name or scenario in WITH_SECOND_BUG, report["kafka"]
 
 
 @pytest.mark.long

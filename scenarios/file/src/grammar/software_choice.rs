@@ -7,7 +7,7 @@ use crate::{BrokerSystem, ConfigValue, Software};
 const MIN_ISR: &str = "min.insync.replicas";
 
 impl BrokerSystem {
-    /// Gives a scenario these brokers and their replication. Its coverage points are inside our broker, so they go.
+    /// Gives a scenario these brokers and their replication. Removes its marks, which only our broker reports.
     fn fit(&self, scenario: &mut Scenario) {
         let cluster = &mut scenario.cluster;
         cluster.brokers = self.brokers.len() as u32;

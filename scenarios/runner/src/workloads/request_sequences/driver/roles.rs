@@ -22,7 +22,7 @@ impl Session<'_> {
         self.driver.caller.scene.shared.view(|view| look(view))
     }
 
-    /// A standby is none of them.
+    /// The brokers that serve clients. Metadata does not list a standby.
     pub(super) fn brokers(&self) -> Vec<NodeId> {
         if self.driver.is_black_box {
             return self.view(|view| view.advertised.brokers.clone());
@@ -93,14 +93,14 @@ impl Session<'_> {
         asked.await.is_ok() && self.is_undisturbed()
     }
 
-    /// The view follows the response.
+    /// Asks for the topic of this sequence. The response also updates the leaders in the view.
     pub(super) async fn metadata(&self, broker: NodeId) -> Result<MetadataResponse, Unknown> {
         let topic = MetadataRequestTopic::default().with_name(Some(to_topic_name(&self.topic)));
         let request = MetadataRequest::default().with_allow_auto_topic_creation(false).with_topics(Some(vec![topic]));
         Ok(call!(self, Route { client: 0, broker, api: ApiKey::Metadata, version: i16::MAX }, Metadata, request))
     }
 
-    /// The view follows the responses.
+    /// Asks for each coordinator of this sequence, which updates the view.
     pub(super) async fn find_coordinators(&self) -> Result<(), Unknown> {
         let route = Route { client: 0, broker: self.any_broker()?, api: ApiKey::FindCoordinator, version: SINGLE_KEY };
         for (kind, name) in roles().filter_map(|role| self.key(role)) {
