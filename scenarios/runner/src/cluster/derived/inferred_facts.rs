@@ -1,16 +1,19 @@
 //! What stands in for a missing probe, as with `--no-agent` and `--derive-facts`. These facts can be earlier or later than a node's own.
 
 use super::Deriver;
+use super::coordinators::commits::stores;
 use super::coordinators::kind_of;
 use super::replicas::{Key, Replica, Role, is_pruned};
 use crate::node_names::log_dir;
 use crate::observers::files::metadata_disks;
+use crate::observers::frames::Message;
 use crate::observers::probes::Probe;
 use broker_core::metadata::LOST_DIRECTORY;
 use broker_types::observation::{DirectoryOffline, HighWatermark, IsrCommitted, IsrProposed, PartitionChanged};
-use broker_types::{DirectoryId, LeaderEpoch, NodeId, Offset, ReplicaRole, TopicIdPartition};
+use broker_types::{CoordinatorKind, DirectoryId, LeaderEpoch, NodeId, Offset, ReplicaRole, TopicIdPartition};
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::records::metadata::PartitionChangeRecord;
+use broker_wire::{Request, Response};
 use checker::Rule;
 
 impl Deriver {
@@ -108,8 +111,8 @@ impl Deriver {
         })
     }
 
-    /// The high watermark that follows from the fetches of the ISR, if this replica leads.
-    pub(super) fn replicated_end(&self, key: &Key) -> Option<Offset> {
+    /// Up to where the whole ISR has this log, if this replica leads and may commit.
+    fn isr_end(&self, key: &Key) -> Option<Offset> {
         if self.has(Probe::Watermark) {
             return None;
         }
@@ -121,15 +124,21 @@ impl Deriver {
             true => (known.isr.len() > 1 || self.is_flushed(key)).then(|| replica.log.end()),
             false => replica.copied.get(member).copied(),
         };
+        let commits = known.isr.len() >= min_isr as usize && self.world.is_up(self.hosts[&key.0]);
+        known.isr.iter().map(end_of).min()?.filter(|_| commits)
+    }
+
+    /// The high watermark that follows from the fetches of the followers, if this replica leads.
+    pub(super) fn replicated_end(&self, key: &Key) -> Option<Offset> {
+        let (end, replica) = (self.isr_end(key)?, &self.replicas[key]);
+        let Role::Leader(epoch) = replica.role else { return None };
         // The leader also waits for a follower that has caught up and is about to join. Its files show that before its next fetch.
         let reached = |node: NodeId| {
-            let own =
-                self.replicas.get(&(node, key.1.clone())).filter(|own| own.role == Role::Follower(known.leader_epoch));
+            let own = self.replicas.get(&(node, key.1.clone())).filter(|own| own.role == Role::Follower(epoch));
             replica.copied.get(&node).copied().max(own.map(|own| own.end))
         };
-        let caught_up = replica.fetching.iter().filter(|node| reached(**node) >= Some(replica.high_watermark));
-        let commits = known.isr.len() >= min_isr as usize && self.world.is_up(self.hosts[&key.0]);
-        known.isr.iter().chain(caught_up).map(end_of).min()?.filter(|_| commits)
+        let mut caught_up = replica.fetching.iter().filter(|node| reached(**node) >= Some(replica.high_watermark));
+        caught_up.try_fold(end, |end, node| Some(end.min(*replica.copied.get(node)?)))
     }
 
     /// No message has shown the high watermark that this answer needs.
@@ -138,6 +147,25 @@ impl Deriver {
         for (key, end) in own.filter_map(|key| Some((key.clone(), self.replicated_end(key)?))).collect::<Vec<_>>() {
             self.raise_high_watermark(&key, end);
         }
+    }
+
+    /// A leader does not wait for a follower whose fetch has not reached it. So an accepted commit that the whole ISR has is
+    /// committed, even if such a follower seems about to join.
+    pub(super) fn offsets_accepted(&mut self, node: NodeId, message: &Message) -> Option<()> {
+        let Request::OffsetCommit(request) = message.call.request.as_deref()? else { return None };
+        let own = self.replicas.keys().filter(|key| key.0 == node && kind_of(key) == Some(CoordinatorKind::Group));
+        let ends = own.filter_map(|key| {
+            let replica = &self.replicas[key];
+            let end = self.isr_end(key).filter(|end| replica.high_watermark < *end)?;
+            let Response::OffsetCommit(response) = message.decode_response()? else { return None };
+            // A later batch with the same offsets may belong to a request that still waits.
+            let first = replica.log.from(replica.epoch_start).find(|batch| stores(batch, request, &response))?;
+            Some((key.clone(), first.summary().end_offset())).filter(|(_, first_end)| *first_end <= end)
+        });
+        for (key, end) in ends.collect::<Vec<_>>() {
+            self.raise_high_watermark(&key, end);
+        }
+        Some(())
     }
 
     /// Like [`Self::coordinator_answered`], for the markers of transactions, when a leader confirms some or a coordinator goes on.

@@ -31,7 +31,7 @@ const WRITING: &[ApiKey] = &[
 
 /// Whether any fact is derived from the content of these requests.
 pub(crate) fn is_read(api: ApiKey) -> bool {
-    is_evidence(api) || api == ApiKey::JoinGroup
+    is_evidence(api) || matches!(api, ApiKey::JoinGroup | ApiKey::OffsetCommit)
 }
 
 /// Whether checks depend on the content of these requests.
@@ -81,7 +81,10 @@ impl Deriver {
                 .derived(|derived| derived.retries.answered(self.world.now(), client, message.call.api, response));
         }
         match message.call.api {
-            api if WRITING.contains(&api) => self.coordinator_answered(server),
+            api if WRITING.contains(&api) => {
+                self.coordinator_answered(server);
+                self.offsets_accepted(server, message);
+            }
             ApiKey::WriteTxnMarkers => {
                 self.commit_markers();
                 self.markers_answered(client, message);

@@ -12,6 +12,7 @@ use crate::observers::probes::Probe;
 use broker_types::lean::LeanMap;
 use broker_types::observation::{CoordinatorFact, OffsetCommitted, StoredOffset};
 use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
+use broker_wire::messages::groups::{OffsetCommitPartition, OffsetCommitRequest, OffsetCommitResponse, TopicRef};
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::records::groups::GroupRecord;
 
@@ -27,6 +28,34 @@ fn commit_records(batch: &RecordBatch) -> impl Iterator<Item = Offset> {
         let decoded = GroupRecord::decode(record.key?, record.value).ok()?;
         matches!(decoded, GroupRecord::OffsetCommit { value: Some(_), .. }).then_some(record.offset)
     })
+}
+
+/// Whether the response accepts an offset, and this batch has a record for each offset that it accepts.
+pub(crate) fn stores(batch: &RecordBatch, request: &OffsetCommitRequest, response: &OffsetCommitResponse) -> bool {
+    let records = batch.records(BATCH_BYTES).into_iter().flatten().flatten();
+    let stored = Vec::from_iter(records.filter_map(|record| match GroupRecord::decode(record.key?, record.value) {
+        Ok(GroupRecord::OffsetCommit { group, topic, partition, value: Some(value) }) if group == request.group => {
+            Some((topic, partition, value))
+        }
+        _ => None,
+    }));
+    let is_stored = |of: &TopicRef, sent: &OffsetCommitPartition| {
+        stored.iter().any(|(name, partition, value)| {
+            let is_same_topic = match of {
+                TopicRef::Name(wanted) => wanted == name,
+                TopicRef::Id(wanted) => Some(*wanted) == value.topic_id,
+            };
+            is_same_topic && (sent.partition, sent.offset) == (*partition, Some(value.offset))
+        })
+    };
+
+    let is_accepted = |of: &TopicRef, index: i32| {
+        let mut results = response.topics.iter().filter(|topic| topic.topic == *of).flat_map(|topic| &topic.partitions);
+        results.any(|result| result.partition == index && result.error.is_none())
+    };
+    let sent = request.topics.iter().flat_map(|topic| topic.partitions.iter().map(|sent| (&topic.topic, sent)));
+    let mut accepted = sent.filter(|(topic, sent)| is_accepted(topic, sent.partition)).peekable();
+    accepted.peek().is_some() && accepted.all(|(topic, sent)| is_stored(topic, sent))
 }
 
 impl Deriver {
