@@ -74,18 +74,24 @@ fn registrations(topic: &Topic<'_>) {
 
     let [mut leaderless, mut disturbed, mut short] = [const { BTreeSet::new() }; 3];
     for (id, states) in states.iter().filter(|_| !run.faults.is_empty()) {
-        for tick in ticks(states[0].0, end) {
-            let (now, key) = (tick * TICK, (id.partition, tick));
-            let (_, state) =
-                states.iter().filter(|(at, _)| *at <= now).max_by_key(|(_, state)| state.partition_epoch).unwrap();
-            let process =
-                run.processes.iter().rfind(|one| Some(one.node) == state.leader && one.at.as_nanos() as u64 <= now);
+        let state_at =
+            |now| states.iter().filter(|(at, _)| *at <= now).max_by_key(|(_, state)| state.partition_epoch).unwrap().1;
+        let is_short = |now| {
+            let state = state_at(now);
             let former = run.former_min_isr.iter().find(|(until, of, _)| of == id && now < until.as_nanos() as u64);
             let minimum = former.map_or(run.context.rules(*id).min_isr, |former| former.2) as usize;
+            state.leader.is_some() && state.isr.len() < minimum.min(state.replicas.len())
+        };
+        for tick in ticks(states[0].0, end) {
+            let (now, key) = (tick * TICK, (id.partition, tick));
+            let state = state_at(now);
+            let process =
+                run.processes.iter().rfind(|one| Some(one.node) == state.leader && one.at.as_nanos() as u64 <= now);
 
             leaderless.extend((state.leader.is_none() || process.is_some_and(|one| !one.is_running)).then_some(key));
-            short
-                .extend((state.leader.is_some() && state.isr.len() < minimum.min(state.replicas.len())).then_some(key));
+            // The ISR can grow and shrink again between two ticks.
+            let mut changes = states.iter().map(|(at, _)| *at).filter(|at| (now..now + TICK).contains(at));
+            short.extend((is_short(now) && changes.all(is_short)).then_some(key));
             disturbed.insert(key);
         }
     }
