@@ -37,7 +37,9 @@ impl Status {
             && !before.failures.contains_key(&record.signature(problem))
         {
             self.clear();
-            eprintln!("found {} · {}: {}", record.scenario, problem.check, record.reproduce);
+            // A run of a hunt gets its command only with the summary.
+            let separator = if record.reproduce.is_empty() { "" } else { ": " };
+            eprintln!("found {} · {}{separator}{}", record.scenario, problem.check, record.reproduce);
         }
     }
 
