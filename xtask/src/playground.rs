@@ -11,10 +11,13 @@ use std::path::{Path, PathBuf};
 
 const TARGET: &str = "wasm32-unknown-unknown";
 /// From conda-forge. ring, zstd and lz4 need clang, and libdeflate packs better than gzip.
-const TOOLS: [&str; 3] = ["clang=22", "llvm-tools=22", "libdeflate=1"];
+const TOOLS: [&str; 4] = ["clang=22", "llvm-tools=22", "binaryen=121", "libdeflate=1"];
 /// The stack is that of a world's thread, and the memory is 2 GiB.
 const FLAGS: &str = "--cfg madsim --cfg getrandom_backend=\"unsupported\" -Ctarget-feature=+simd128 \
     -Clink-arg=-zstack-size=16777216 -Clink-arg=--max-memory=2147483648";
+/// What the compiler uses beyond the first version of WebAssembly.
+const FEATURES: [&str; 7] =
+    ["simd", "bulk-memory", "sign-ext", "mutable-globals", "nontrapping-float-to-int", "reference-types", "multivalue"];
 /// What a student has to download, and the most that it may be.
 const DOWNLOAD: [&str; 5] = ["index.html", "playground.css", "playground.js", "worker.js", "cluster.bin"];
 const MAX_BYTES: u64 = 5_500_000;
@@ -35,6 +38,7 @@ pub(crate) fn playground(root: &Path, args: &PlaygroundArgs) -> Result<()> {
     let tools = install_tools()?;
     write_workspace(root, &work)?;
     stage("WebAssembly", || compile(root, &work, &tools))?;
+    let module = shrink(&work, &tools)?;
 
     let mut pages = cargo(root, &["trial", "playground-files"]);
     pages.arg(&out).args(args.lessons.iter().flat_map(|url| ["--lessons", url]));
@@ -42,7 +46,7 @@ pub(crate) fn playground(root: &Path, args: &PlaygroundArgs) -> Result<()> {
 
     // The page unpacks it, because not each server compresses. With the ending .gz, some would let the browser do that first.
     let mut gzip = command(tools.join("libdeflate-gzip"));
-    gzip.args(["-12", "-c"]).arg(work.join("target").join(TARGET).join("release/cluster.wasm"));
+    gzip.args(["-12", "-c"]).arg(module);
     gzip.stdout(fs::File::create(out.join("cluster.bin"))?);
     succeed(gzip)?;
 
@@ -93,11 +97,22 @@ fn compile(root: &Path, work: &Path, tools: &Path) -> Result<()> {
     succeed(add_target)?;
 
     let mut build = cargo(root, &[]);
-    build.current_dir(work).args(["rustc", "--release", "--target", TARGET, "--target-dir", "target"]);
-    build.args(["--", "-Clink-arg=--compress-relocations"]);
+    build.current_dir(work).args(["build", "--release", "--target", TARGET, "--target-dir", "target"]);
     for (variable, program) in [("TARGET_CC", "clang"), ("TARGET_AR", "llvm-ar")] {
         build.env(variable, tools.join(program));
     }
     build.env("RUSTFLAGS", FLAGS).env("CARGO_INCREMENTAL", "0");
     succeed(build)
+}
+
+/// Merges the functions that several crates have compiled, and removes the padding of the linker. Returns the new module.
+/// The linker's own `--compress-relocations` can write an invalid module.
+fn shrink(work: &Path, tools: &Path) -> Result<PathBuf> {
+    let module = work.join("cluster.wasm");
+    let mut optimizer = command(tools.join("wasm-opt"));
+    optimizer.arg(work.join("target").join(TARGET).join("release/cluster.wasm")).arg("-o").arg(&module);
+    optimizer.args(FEATURES.map(|feature| format!("--enable-{feature}")));
+    optimizer.args(["--duplicate-function-elimination", "--remove-unused-module-elements"]);
+    succeed(optimizer)?;
+    Ok(module)
 }

@@ -17,8 +17,10 @@ def run_there(root, arguments):
     for program, name in [(os.environ["TRIAL"], "trial"), (shutil.which("busybox"), "busybox")]:
         shutil.copy(program, root / name)
         for library in re.findall(r"\s/(\S+)", subprocess.run(["ldd", program], capture_output=True, text=True, check=False).stdout):
-            (root / library).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(f"/{library}", root / library)
+            # That machine has no ld.so.conf, so its loader searches only the default folders.
+            place = root / (library if Path(library).name.startswith("ld-") else f"lib/{Path(library).name}")
+            place.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(f"/{library}", place)
     (root / "init").write_text(
         "#!/busybox sh\n/busybox mkdir -p /proc /dev\n/busybox mount -t proc proc /proc\n/busybox mount -t devtmpfs dev /dev\n"
         f"/trial --color never {shlex.join(map(str, arguments))}\necho exit code $?.\n/busybox reboot -f\n"
