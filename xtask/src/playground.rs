@@ -105,8 +105,8 @@ fn compile(root: &Path, work: &Path, tools: &Path) -> Result<()> {
     succeed(build)
 }
 
-/// Merges the functions that several crates have compiled, and removes the padding of the linker. Returns the new module.
-/// The linker's own `--compress-relocations` can write an invalid module.
+/// Merges the functions that several crates have compiled, and removes the padding of the linker, whose own
+/// `--compress-relocations` can write an invalid module. Returns the new module.
 fn shrink(work: &Path, tools: &Path) -> Result<PathBuf> {
     let module = work.join("cluster.wasm");
     let mut optimizer = command(tools.join("wasm-opt"));

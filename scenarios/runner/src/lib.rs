@@ -1,7 +1,7 @@
 //! Runs one scenario: the cluster, its faults, its workloads and the verdict.
 
 // Its macros for printing do not panic on a closed pipe.
-#[macro_use]
+#[cfg_attr(unix, macro_use)]
 extern crate scenarios_program;
 
 #[cfg(unix)]

@@ -29,6 +29,7 @@ pub use options::{Observer, Options, Overtime, Phase, Status};
 pub use outcome::BUG_OF_TRIAL;
 pub use outcome::node_failures::{NODE_CHECKS, judge_failures};
 pub use outcome::real_cluster::provokes_difference;
+#[cfg(unix)]
 pub(crate) use outcome::requirements::idle_workload;
 pub use preflight::refusals::{refused_nemeses, refused_workloads};
 pub use preflight::resource_estimates::{MAX_MEMORY, has_short_end, unmet_needs};
