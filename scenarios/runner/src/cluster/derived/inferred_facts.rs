@@ -125,12 +125,13 @@ impl Deriver {
             false => replica.copied.get(member).copied(),
         };
         let commits = known.isr.len() >= min_isr as usize && self.world.is_up(self.hosts[&key.0]);
-        known.isr.iter().map(end_of).min()?.filter(|_| commits)
+        if commits { known.isr.iter().map(end_of).min()? } else { None }
     }
 
     /// The high watermark that follows from the fetches of the followers, if this replica leads.
     pub(super) fn replicated_end(&self, key: &Key) -> Option<Offset> {
-        let (end, replica) = (self.isr_end(key)?, &self.replicas[key]);
+        let end = self.isr_end(key)?;
+        let replica = &self.replicas[key];
         let Role::Leader(epoch) = replica.role else { return None };
         // The leader also waits for a follower that has caught up and is about to join. Its files show that before its next fetch.
         let reached = |node: NodeId| {
@@ -149,8 +150,8 @@ impl Deriver {
         }
     }
 
-    /// A leader does not wait for a follower whose fetch has not reached it. So an accepted commit that the whole ISR has is
-    /// committed, even if such a follower seems about to join.
+    /// A leader does not wait for a follower whose fetch has not reached it. So an accepted commit that the whole
+    /// ISR has is committed, even if such a follower seems about to join.
     pub(super) fn offsets_accepted(&mut self, node: NodeId, message: &Message) -> Option<()> {
         let Request::OffsetCommit(request) = message.call.request.as_deref()? else { return None };
         let own = self.replicas.keys().filter(|key| key.0 == node && kind_of(key) == Some(CoordinatorKind::Group));
