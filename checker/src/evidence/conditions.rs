@@ -2,8 +2,8 @@
 
 use crate::evidence::context::{Context, PartitionRules};
 use crate::evidence::history::SimTime;
-use broker_types::NodeId;
 use broker_types::lean::LeanMap;
+use broker_types::{LeaderEpoch, NodeId};
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -77,6 +77,8 @@ pub(crate) struct Surroundings {
     /// When a link or a disk last recovered. A request from before may hang until its timeout.
     unblocked: Option<SimTime>,
     active_controller: Option<NodeId>,
+    /// The epoch of the active controller. `None` once it cannot lead again without an election.
+    controller_epoch: Option<LeaderEpoch>,
     /// The active controller has been down since it last committed a change of a partition.
     may_elect: bool,
     /// The nodes that have followed any controller, and whether they have found the active one.
@@ -108,10 +110,27 @@ impl Surroundings {
     }
 
     /// A node became the leader of the quorum.
-    pub(crate) fn controller_elected(&mut self, at: SimTime, node: NodeId) {
+    pub(crate) fn controller_elected(&mut self, at: SimTime, node: NodeId, epoch: LeaderEpoch) {
         (self.active_controller, self.may_elect) = (Some(node), false);
+        self.controller_epoch = Some(epoch);
         self.followers.iter_mut().for_each(|(follower, has_found)| *has_found = *follower == node);
         self.disturbed(at);
+    }
+
+    /// A node entered an epoch of the quorum. A later epoch ends the term of the active controller.
+    pub(crate) fn quorum_epoch_entered(&mut self, epoch: LeaderEpoch) {
+        self.version += u64::from(self.controller_epoch.take_if(|active| *active < epoch).is_some());
+    }
+
+    /// The leader of the quorum in `epoch` resigned.
+    pub(crate) fn controller_resigned(&mut self, epoch: LeaderEpoch) {
+        self.version += u64::from(self.controller_epoch.take_if(|active| *active == epoch).is_some());
+    }
+
+    /// Whether the active controller is down or its term has ended, and no other one has been elected yet.
+    pub(crate) fn awaits_election(&self) -> bool {
+        let is_gone = |node: NodeId| self.controller_epoch.is_none() || self.conditions().down.contains(&node);
+        self.active_controller.is_some_and(is_gone)
     }
 
     pub(crate) fn possible_voters(&self) -> &[VoterList] {
@@ -184,6 +203,9 @@ impl Surroundings {
 
     pub(crate) fn process_ended(&mut self, node: NodeId) {
         self.stopped.insert(node);
+        if self.active_controller == Some(node) {
+            self.controller_epoch = None;
+        }
     }
 
     pub(crate) fn has_restarted_since(&self, node: NodeId, time: SimTime) -> bool {

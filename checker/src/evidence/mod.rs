@@ -10,6 +10,7 @@ pub(crate) mod grant;
 pub(crate) mod health;
 pub(crate) mod history;
 pub(crate) mod ledger;
+pub(crate) mod recovery_limits;
 pub(crate) mod registration;
 pub(crate) mod reply;
 pub(crate) mod rule;

@@ -83,7 +83,10 @@ impl WhiteBox {
             Observation::MetadataContradicted(fact) => {
                 partitions.get(TopicIdPartition::METADATA).contradicted(source, out, fact);
             }
-            Observation::QuorumEpoch(fact) => self.quorum.entered(source, out, fact),
+            Observation::QuorumEpoch(fact) => {
+                self.quorum.entered(source, out, fact);
+                self.surroundings.quorum_epoch_entered(fact.epoch);
+            }
             Observation::QuorumVote(fact) => self.quorum.voted(source, out, fact),
             Observation::QuorumProspective(fact) => self.quorum.became_prospective(source, out, fact),
             Observation::QuorumCandidate(fact) => {
@@ -96,7 +99,7 @@ impl WhiteBox {
             Observation::QuorumLeader(QuorumLeader { epoch, start }) => {
                 let partition = TopicIdPartition::METADATA;
                 self.quorum.became_leader(source, out, *epoch, &partitions.get(partition).voters_of(&self.ctx, node));
-                self.surroundings.controller_elected(at, node);
+                self.surroundings.controller_elected(at, node, *epoch);
                 self.eligible.silent.remove(&node);
                 let fact = BecameLeader { partition, leader_epoch: *epoch, start: *start, isr: Box::default() };
                 partitions.get(partition).became_leader(source, out, &fact);
@@ -117,6 +120,7 @@ impl WhiteBox {
             }
             Observation::QuorumResigned(fact) => {
                 self.quorum.resigned(source, out, fact);
+                self.surroundings.controller_resigned(fact.epoch);
                 partitions.get(TopicIdPartition::METADATA).stopped_leading(node, at);
             }
             _ => {}

@@ -2,12 +2,11 @@
 //!
 //! A node that returns hides most bugs in failover, so the checks at the end of a run cannot find them. Here, each
 //! recovery is a [`Goal`](waits::Goal) with a deadline. [`availability`] says since when the nodes that the recovery
-//! needs have been running and connected, and [`limits`] says how long the recovery may take from then on. Both are the
+//! needs have been running and connected, and [`Limits`] says how long the recovery may take from then on. Both are the
 //! same for our broker and for Apache Kafka.
 
 mod availability;
 mod brokers;
-mod limits;
 mod partitions;
 mod quorum;
 mod waits;
@@ -19,10 +18,10 @@ use crate::evidence::conditions::Surroundings;
 use crate::evidence::context::Context;
 use crate::evidence::health::{Health, Process};
 use crate::evidence::history::SimTime;
+use crate::evidence::recovery_limits::Limits;
 use crate::findings::{Findings, Source};
 use availability::{Availability, after};
 use broker_types::{CoordinatorKind, NodeId, Observation, TopicIdPartition};
-use limits::Limits;
 use quorum::Controller;
 use std::time::Duration;
 use waits::{Goal, Waits};

@@ -384,10 +384,65 @@ fn the_time_of_a_leader_counts_from_its_last_step_through_older_metadata() {
     assert_eq!([49, 55].map(late), [false, true]);
 }
 
+/// With Kafka's timeouts of the quorum, an election may take 21.7 s.
+fn with_elections() -> Context {
+    Context { recovery_timers: Some(checker::RecoveryTimers::default()), ..ctx() }
+}
+
+/// Follower 3 is down from 10 s on, so the leader needs a controller to commit the record that it appends at 20 s.
+#[test]
+fn a_change_of_the_isr_may_wait_for_an_election_only_while_the_quorum_has_no_leader() {
+    fn down(cluster: &mut Cluster, at: u64, ids: &[i32]) {
+        cluster.conditions(at, &Conditions { down: some(ids), ..Conditions::default() });
+    }
+    let limit = |story: fn(&mut Cluster)| {
+        (1..60).find(|seconds| {
+            let mut cluster = Cluster::new(with_elections());
+            cluster.says(1, 101, wins(1, 0));
+            down(&mut cluster, 10, &[3]);
+            story(&mut cluster);
+            cluster.says(20, 1, appended(data(), 0, 0, 20, Leader));
+            cluster.says(21 + seconds, 1, appended(data(), 1, 0, 21, Leader));
+            cluster.fired().contains(&"commit-progress".to_owned())
+        })
+    };
+    assert_eq!(limit(|_| {}), Some(10));
+    assert_eq!(limit(|cluster| down(cluster, 11, &[3, 102])), Some(10), "another voter is down");
+    assert_eq!(limit(|cluster| down(cluster, 11, &[3, 101])), Some(21));
+    assert_eq!(limit(|cluster| cluster.says(11, 102, epoch(2))), Some(21));
+    let replaced = |cluster: &mut Cluster| {
+        down(cluster, 11, &[3, 101]);
+        cluster.says(12, 102, wins(2, 0));
+    };
+    assert_eq!(limit(replaced), Some(10));
+    let paused = |cluster: &mut Cluster| {
+        down(cluster, 11, &[3, 101]);
+        down(cluster, 12, &[3]);
+    };
+    assert_eq!(limit(paused), Some(10), "the controller still leads");
+    let restarted = |cluster: &mut Cluster| {
+        cluster.0.node_down(NodeId(101), SimTime(11_000_000_000));
+        down(cluster, 11, &[3, 101]);
+        down(cluster, 12, &[3]);
+    };
+    assert_eq!(limit(restarted), Some(21));
+}
+
+#[test]
+fn a_leader_whose_replicas_all_work_needs_no_controller() {
+    let mut cluster = Cluster::new(with_elections());
+    cluster.says(1, 101, wins(1, 0));
+    (2..=3).for_each(|follower| cluster.says(1, follower, follows(0, 1)));
+    cluster.conditions(10, &Conditions { down: some(&[101]), ..Conditions::default() });
+    cluster.says(20, 1, appended(data(), 0, 0, 20, Leader));
+    cluster.says(26, 1, appended(data(), 1, 0, 21, Leader));
+    assert!(cluster.fired().contains(&"commit-progress".to_owned()));
+}
+
 #[test]
 fn a_leader_learns_its_isr_from_the_next_controller_if_the_active_one_stops() {
     let late = |stopped, seconds: u64| {
-        let mut cluster = Cluster::new(ctx());
+        let mut cluster = Cluster::new(with_elections());
         cluster.says(1, 101, wins(1, 0));
         cluster.says(20, 101, changed(Some(1), 0, 1, &[1, 2]));
         cluster.conditions(20, &Conditions { down: some(&[stopped]), ..Conditions::default() });
@@ -395,7 +450,7 @@ fn a_leader_learns_its_isr_from_the_next_controller_if_the_active_one_stops() {
         cluster.says(20 + seconds, 1, appended(data(), 1, 0, 21, Leader));
         cluster.fired().contains(&"commit-progress".to_owned())
     };
-    assert_eq!([late(101, 8), late(101, 11), late(102, 8)], [false, true, true]);
+    assert_eq!([late(101, 21), late(101, 22), late(102, 8)], [false, true, true]);
 }
 
 #[test]

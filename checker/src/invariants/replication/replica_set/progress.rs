@@ -4,6 +4,7 @@ use super::ReplicaSet;
 use crate::evidence::conditions::Surroundings;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
+use crate::evidence::recovery_limits::Limits;
 use crate::findings::Findings;
 use crate::log_history::replica::Replica;
 use crate::registry::COMMIT_PROGRESS;
@@ -112,9 +113,14 @@ impl ReplicaSet {
             (follows(node) || around.gets_metadata(ctx, node)) && around.conditions().can_write(node, is_frozen(node))
         };
         let usual = around.patience(ctx, ctx.strictest_rules(self.id, leader), leader, isr, replicas, can_follow)?;
+        let know_roles = self.knows_registration(leader) && isr.iter().copied().all(follows);
+        // Only a controller can change the ISR, or tell a replica its role. The time counts anew from its election.
+        if around.awaits_election() && !(usual.1 && know_roles) {
+            return Some((usual.0.max(Limits::of(ctx)?.election()?), false));
+        }
         // The controller stopped before they had fetched the registration. Its successor has as long as for a silent broker.
         let lacks_controller = around.may_elect() || isr.iter().any(|node| around.is_searching(*node));
-        if lacks_controller && !(self.knows_registration(leader) && isr.iter().copied().all(follows)) {
+        if lacks_controller && !know_roles {
             return Some((usual.0.max(ctx.patience?.fencing), false));
         }
         Some(if self.waits_for_throttled(around, leader) { (usual.0.max(ctx.patience?.lag), usual.1) } else { usual })

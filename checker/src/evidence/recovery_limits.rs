@@ -17,7 +17,7 @@ const MARKER_RETRY: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
-    pub(super) timers: RecoveryTimers,
+    pub(crate) timers: RecoveryTimers,
     /// The slowest network round trip and the slowest sync.
     request: Duration,
     /// See [`crate::Patience::commit`].
@@ -31,14 +31,14 @@ fn on_slow_clock(timeout: Duration) -> Duration {
 
 impl Limits {
     /// `None` if the settings are unknown, or the network can delay messages for too long.
-    pub(super) fn of(ctx: &Context) -> Option<Self> {
+    pub(crate) fn of(ctx: &Context) -> Option<Self> {
         let (timers, patience) = ctx.recovery_timers.zip(ctx.patience)?;
         let ten_requests = patience.high_watermark.saturating_sub(timers.replica_fetch_wait);
         Some(Limits { timers, request: ten_requests / 10, commit: patience.commit })
     }
 
     /// The limit for a short chain of requests, such as a commit of the quorum.
-    pub(super) fn exchange(&self) -> Duration {
+    pub(crate) fn exchange(&self) -> Duration {
         self.request * 10 + PROCESSING
     }
 
@@ -48,7 +48,7 @@ impl Limits {
     }
 
     /// `None` if the quorum's timeouts leave too little time for votes, so that elections can fail without end.
-    pub(super) fn election(&self) -> Option<Duration> {
+    pub(crate) fn election(&self) -> Option<Duration> {
         let RecoveryTimers { quorum_fetch, election, election_backoff, quorum_request, .. } = self.timers;
         let shortest = election.min(quorum_request).min(quorum_fetch.saturating_sub(METADATA_FETCH_WAIT));
 
@@ -59,52 +59,52 @@ impl Limits {
     }
 
     /// The preferred successor starts an election at once. If it is unavailable, the next one does after a backoff.
-    pub(super) fn handover(&self, are_all_voters_available: bool) -> Duration {
+    pub(crate) fn handover(&self, are_all_voters_available: bool) -> Duration {
         let backoff = if are_all_voters_available { Duration::ZERO } else { self.timers.election_backoff };
         on_slow_clock(backoff) + self.exchange()
     }
 
-    pub(super) fn discovery(&self) -> Duration {
+    pub(crate) fn discovery(&self) -> Duration {
         on_slow_clock(self.timers.quorum_fetch + self.timers.quorum_request * DISCOVERY_ATTEMPTS)
     }
 
     /// Apache Kafka looks for expired sessions eight times per session. One more heartbeat can pass a one-way fault.
-    pub(super) fn fencing(&self) -> Duration {
+    pub(crate) fn fencing(&self) -> Duration {
         on_slow_clock(self.timers.session * 9 / 8 + self.timers.heartbeat_interval) + self.exchange() * 2
     }
 
     /// The limit for a broker to apply a new role. It may first have to write files for all other partitions.
-    pub(super) fn role_change(&self, partitions: u32) -> Duration {
+    pub(crate) fn role_change(&self, partitions: u32) -> Duration {
         self.metadata() + self.exchange() + self.request * 2 * partitions
     }
 
     /// A leader looks for lagging followers twice per `replica.lag.time.max.ms`.
-    pub(super) fn isr_shrink(&self, partitions: u32) -> Duration {
+    pub(crate) fn isr_shrink(&self, partitions: u32) -> Duration {
         on_slow_clock(self.timers.replica_lag * 3 / 2) + self.role_change(partitions) + self.exchange()
     }
 
     /// The limit for each step of a controlled shutdown: a heartbeat, a metadata change, and the next heartbeat.
-    pub(super) fn shutdown_step(&self, partitions: u32) -> Duration {
+    pub(crate) fn shutdown_step(&self, partitions: u32) -> Duration {
         on_slow_clock(self.timers.heartbeat_interval * 2) + self.role_change(partitions) + self.exchange()
     }
 
     /// A new coordinator may wait until its log is committed, and then reads that log.
-    pub(super) fn coordinator_load(&self, partitions: u32) -> Duration {
+    pub(crate) fn coordinator_load(&self, partitions: u32) -> Duration {
         self.commit * 2 + self.role_change(partitions)
     }
 
     /// `None` if the controller does not restore preferred leaders.
-    pub(super) fn preferred_election(&self) -> Option<Duration> {
+    pub(crate) fn preferred_election(&self) -> Option<Duration> {
         Some(on_slow_clock(self.timers.preferred_election?) + self.exchange() * 2)
     }
 
     /// How long a broker's request to a controller can hang. Our broker derives that timeout from the session.
-    pub(super) fn controller_request(&self) -> Duration {
+    pub(crate) fn controller_request(&self) -> Duration {
         on_slow_clock(self.timers.controller_request.max(self.timers.session))
     }
 
     /// Markers share their requests, so a marker can wait for a request that hangs, and then hang in its own request.
-    pub(super) fn markers(&self) -> Duration {
+    pub(crate) fn markers(&self) -> Duration {
         self.timers.request * 2 + MARKER_RETRY
     }
 }
