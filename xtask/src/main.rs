@@ -1,5 +1,5 @@
 //! The development tasks of this repository: `cargo xtask check`, `cargo xtask tidy`, `cargo xtask museum`,
-//! `cargo xtask mutants`, `cargo xtask coverage`, `cargo xtask bench`, `cargo xtask figures`, `cargo xtask guided`, `cargo xtask dist`.
+//! `cargo xtask coverage`, `cargo xtask bench`, `cargo xtask figures`, `cargo xtask guided`, `cargo xtask dist`.
 
 mod bench;
 mod check;
@@ -9,7 +9,6 @@ mod figures;
 mod guided;
 mod llvm;
 mod museum;
-mod mutants;
 mod order;
 mod playground;
 mod run;
@@ -38,8 +37,6 @@ enum Task {
     Tidy,
     /// Check that `trial` finds each planted bug, and that the scenario passes without it
     Museum(museum::MuseumArgs),
-    /// Measure how many mechanical mutations of the broker the swarm finds
-    Mutants(mutants::MutantsArgs),
     /// List the lines of the broker that a campaign never runs, or the conditions that `verify` never takes both ways
     Coverage(coverage::CoverageArgs),
     /// Choose the scenarios that `trial verify` runs first
@@ -64,7 +61,6 @@ fn main() -> ExitCode {
         Task::Check(args) => check::check(&root, &args),
         Task::Tidy => tidy::tidy(&root),
         Task::Museum(args) => museum::museum(&root, &args),
-        Task::Mutants(args) => mutants::mutants(&root, &args),
         Task::Coverage(args) => coverage::coverage(&root, &args),
         Task::Order(args) => order::order(&root, &args),
         Task::Bench(args) => bench::bench(&root, &args),
