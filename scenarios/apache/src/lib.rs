@@ -31,7 +31,7 @@ pub use software::ApacheNodes;
 pub use supported::{MAX_NODES, NODE_BYTES};
 
 use scenarios_agent::Java;
-use scenarios_file::{Installation, Software, Tuning};
+use scenarios_file::{Installation, Tuning};
 use scenarios_runner::observers::probes::Probes;
 use std::sync::Arc;
 
@@ -73,11 +73,6 @@ fn agent_jar() -> Result<&'static std::path::Path, String> {
 }
 
 impl Apache {
-    /// `None` for our broker.
-    pub fn of(software: &Software) -> Option<Self> {
-        software.apache.clone().map(Apache)
-    }
-
     /// Finds the installation that `--kafka` names, and fetches a version that is not in the cache.
     ///
     /// # Errors

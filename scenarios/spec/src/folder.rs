@@ -8,6 +8,7 @@ use super::{ClientSpec, RunSpec};
 use reports::{Fingerprint, RunReport, Seed};
 use scenarios_application::simulated::COMMAND_OPTIONS;
 use scenarios_application::{Finished, RECORDING};
+use scenarios_file::Software;
 use scenarios_host::machine::{MACHINE, Place, variables};
 use scenarios_program::{secrets, shell};
 use scenarios_runner::logs::{COMMAND_LOG, KAFKA_LOG};
@@ -45,7 +46,6 @@ impl RunSpec {
             bug,
             from_wire,
         } = self;
-        let software = &scenario.cluster.software;
         StoredSpec {
             seed: Seed(*seed),
             bug: bug.map(|bug| bug.id().to_owned()),
@@ -54,7 +54,10 @@ impl RunSpec {
                 ClientSpec::Simulated(_) => StoredClients::Simulated,
                 ClientSpec::RealTime(_) | ClientSpec::Recorded(_) => StoredClients::Recorded,
             },
-            derives_facts: software.is_derived && software.apache.is_none(),
+            derives_facts: match scenario.cluster.software {
+                Software::BuiltIn { derives_facts } => derives_facts,
+                Software::Apache(_) | Software::Described(_) => false,
+            },
             from_wire: *from_wire,
             replay,
             given: Some(self.scenario.cluster.given.clone()).filter(|given| *given != Default::default()),
@@ -71,7 +74,10 @@ impl RunSpec {
 
     /// Writes what its guests saw, if it had any.
     fn save_machine(&self, run: &Finished, out: &Path) -> std::io::Result<()> {
-        let kafka = scenarios_apache::Apache::of(&self.scenario.cluster.software).map(|kafka| kafka.cold().0);
+        let kafka = match &self.scenario.cluster.software {
+            Software::Apache(kafka) => Some(scenarios_apache::Apache(kafka.clone()).cold().0),
+            Software::BuiltIn { .. } | Software::Described(_) => None,
+        };
         let (places, variables) = match &self.clients {
             ClientSpec::Simulated(application) => (application.places(), variables::record(&application.environment)),
             _ if kafka.is_some() => (Place::of_this_process(), Default::default()),

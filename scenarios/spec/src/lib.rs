@@ -21,7 +21,7 @@ use scenarios_application::simulated::Application;
 use scenarios_application::simulated::brokers::SystemNodes;
 use scenarios_application::simulated::run;
 use scenarios_application::{Finished, Outside, Recording};
-use scenarios_file::{ClientKind, Scenario};
+use scenarios_file::{ClientKind, Scenario, Software};
 use scenarios_host::machine::Machine;
 use scenarios_runner::logs;
 use scenarios_runner::phases::{Options, Workloads, run_with};
@@ -124,7 +124,7 @@ impl RunSpec {
         let with_reference = self.with_reference()?;
         let spec = with_reference.as_ref().unwrap_or(self);
         let mut finished = spec.grant_overtime(spec.run_as_it_is(options, ready)?, options)?;
-        if !matches!(self.clients, ClientSpec::Workloads) || !self.scenario.cluster.software.is_built_in() {
+        if !matches!(self.clients, ClientSpec::Workloads) || self.scenario.cluster.software.runs_as_guests() {
             filter::report(&mut finished.report);
         }
         Ok(finished)
@@ -140,19 +140,24 @@ impl RunSpec {
         let RunSpec { ref scenario, seed, bug, until, from_wire, .. } = *self;
         let options = &Options { bug, until, from_wire, ..options.clone() };
         let machine = self.machine.fork();
-        let log = match &options.guest_logs {
-            Some(folder) if scenario.cluster.software.apache.is_some() => {
-                logs::create(&folder.join(logs::KAFKA_LOG), &options.status.write_errors)
-            }
-            _ => None,
+        let log = match scenario.cluster.software {
+            Software::Apache(_) => options
+                .guest_logs
+                .as_ref()
+                .and_then(|folder| logs::create(&folder.join(logs::KAFKA_LOG), &options.status.write_errors)),
+            Software::BuiltIn { .. } | Software::Described(_) => None,
         };
         let software = || node_software(&scenario.cluster.software, log, machine.clone());
 
         let mut finished = match &self.clients {
-            ClientSpec::Workloads if let Some(system) = &scenario.cluster.software.system => {
-                SystemNodes::new(system, machine.clone()).run_scenario(scenario, seed, options)
-            }
-            ClientSpec::Workloads => run_with(scenario, seed, options, software(), Arc::new(Workloads)).into(),
+            ClientSpec::Workloads => match &scenario.cluster.software {
+                Software::BuiltIn { .. } | Software::Apache(_) => {
+                    run_with(scenario, seed, options, software(), Arc::new(Workloads)).into()
+                }
+                Software::Described(system) => {
+                    SystemNodes::new(system, machine.clone()).run_scenario(scenario, seed, options)
+                }
+            },
             ClientSpec::Simulated(application) => run::run(application, scenario, seed, options, software(), &machine),
             ClientSpec::RealTime(service) => {
                 serve(scenario, seed, options, software(), Service::clone(service), ready)?

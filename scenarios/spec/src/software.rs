@@ -11,25 +11,27 @@ use std::sync::Arc;
 
 /// The software for one run. Apache Kafka appends the logs of its nodes to `log`.
 pub fn node_software(choice: &Software, log: Option<File>, machine: Machine) -> Arc<dyn NodeSoftware> {
-    match Apache::of(choice) {
-        Some(kafka) => Arc::new(ApacheNodes::new(kafka, log, machine)),
-        None if let Some(system) = &choice.system => SystemNodes::new(system, machine),
-        None => Arc::new(OwnBroker::new(choice.is_derived)),
+    match choice {
+        Software::BuiltIn { derives_facts } => Arc::new(OwnBroker::new(*derives_facts)),
+        Software::Apache(kafka) => Arc::new(ApacheNodes::new(Apache(kafka.clone()), log, machine)),
+        Software::Described(system) => SystemNodes::new(system, machine),
     }
 }
 
 /// A sentence for each step and setting of a scenario that cannot work with this broker.
 pub fn refusals(choice: &Software, scenario: &Scenario) -> Vec<String> {
-    if let Some(system) = &choice.system {
-        let mut fitted = scenario.clone();
-        fitted.use_software(choice);
-        return black_box::refusals(system, &fitted);
-    }
+    let missing_features = match choice {
+        Software::BuiltIn { .. } => scenario.missing_features(),
+        Software::Apache(_) => Vec::new(),
+        Software::Described(system) => {
+            let mut fitted = scenario.clone();
+            fitted.use_software(choice);
+            return black_box::refusals(system, &fitted);
+        }
+    };
     let mut all = node_software(choice, None, Machine::default()).refusals(scenario);
-    if choice.apache.is_none() {
-        all.extend(scenario.missing_features());
-    }
-    if !choice.has_agent() && scenario.steps.iter().any(|step| matches!(step.action, Action::DelayThreads(_))) {
+    all.extend(missing_features);
+    if choice.agent().is_none() && scenario.steps.iter().any(|step| matches!(step.action, Action::DelayThreads(_))) {
         all.push("the step `delay-threads` needs --kafka, with the Java agent".to_owned());
     }
     if scenario.awaits_changed_line() && !choice.watches_changes() {

@@ -104,7 +104,7 @@ fn a_group_reads_its_first_partitions_whole_and_skips_the_start_of_an_added_one(
 #[test]
 fn only_our_own_broker_with_built_in_clients_gets_torn_appends() {
     let for_kafka = |mut scenario: Scenario| {
-        scenario.cluster.software.apache = Some(Default::default());
+        scenario.cluster.software = scenarios_file::Software::Apache(Default::default());
         scenario
     };
     let for_application = |mut scenario: Scenario| {

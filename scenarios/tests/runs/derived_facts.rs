@@ -55,7 +55,7 @@ fn derived_facts_agree_with_what_our_broker_reports() {
     ];
     for (seed, (name, kind)) in (0x54_0000..).zip(cases) {
         let mut scenario = scenarios_file::find(name).unwrap().scenario;
-        scenario.cluster.software.is_derived = true;
+        scenario.cluster.software = scenarios_file::Software::BuiltIn { derives_facts: true };
         let mut broker = OwnBroker::new(true);
         broker.unheard = |node| Arc::new(Notebook(node));
         let (report, _) = run_with(&scenario, seed, &Options::default(), Arc::new(broker), Arc::new(Workloads));
@@ -78,7 +78,7 @@ fn facts_that_the_files_show_late_or_never_raise_no_false_alarm() {
         (include_str!("../derived/fetch-after-deletion.toml"), 6),
     ] {
         let mut scenario: scenarios_file::Scenario = text.parse().unwrap();
-        scenario.cluster.software.is_derived = true;
+        scenario.cluster.software = scenarios_file::Software::BuiltIn { derives_facts: true };
         for seed in 1..=seeds {
             let broker = Arc::new(OwnBroker::new(true));
             let (report, _) = run_with(&scenario, seed, &Options::default(), broker, Arc::new(Workloads));

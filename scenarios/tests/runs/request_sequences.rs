@@ -35,7 +35,7 @@ fn a_broker_crashes_during_a_deletion_after_a_delay_and_after_a_rename() {
 #[test]
 fn derived_facts_do_not_take_an_offloaded_segment_of_a_sequence_for_an_expired_one() {
     let mut scenario = file::parse("test", TIERED).unwrap_or_else(|errors| panic!("{errors}"));
-    scenario.cluster.software.is_derived = true;
+    scenario.cluster.software = scenarios_file::Software::BuiltIn { derives_facts: true };
     for seed in 1..=3 {
         let report = run(&scenario, seed, &Options::default());
         assert_eq!(report.verdict, Verdict::Pass, "seed {seed}: {:?}", report.violations);

@@ -17,8 +17,11 @@ pub(crate) struct OldVersions {
 impl OldVersions {
     /// Records a request whose version we cannot decode.
     pub(crate) fn note_unsupported(&mut self, api: ApiKey, version: i16, software: &Software) {
-        let mut releases = software.apache.iter().map(|kafka| kafka.upgrade.as_ref().unwrap_or(kafka));
-        if version < api.versions().min && !releases.any(|kafka| kafka.version.starts_with("3.")) {
+        let is_kafka_3 = match software {
+            Software::Apache(kafka) => kafka.upgrade.as_ref().unwrap_or(kafka).version.starts_with("3."),
+            Software::BuiltIn { .. } | Software::Described(_) => false,
+        };
+        if version < api.versions().min && !is_kafka_3 {
             self.refused.insert(api, version);
             self.blocking = Some(api);
         }

@@ -105,7 +105,7 @@ mod tests {
 
     /// Each side fails with the kind that its function gives for a seed. Also returns the number of runs.
     fn look(accepted: &str, sides: [fn(u64) -> &'static str; 2]) -> ((Presence, Presence, bool), usize) {
-        let baseline = Software::built_in(true);
+        let baseline = Software::BuiltIn { derives_facts: true };
         let accepted = Accepted::parse(accepted).unwrap();
         let known = KnownFailures { baseline: Some(baseline.clone()), accepted, ..KnownFailures::default() };
         let spec = RunSpec::new("idle", scenarios_file::find("idle").unwrap().scenario, 1);

@@ -24,7 +24,7 @@ fn losing(records: u64) -> Record {
 fn decided(gate: &KnownFailures, name: &str, mut first: Record, further: impl Fn(bool, u64) -> Record) -> Record {
     let scenario = scenarios_file::Scenario { name: name.to_owned(), ..Default::default() };
     name.clone_into(&mut first.scenario);
-    let mut run = |spec: RunSpec| Ok(further(spec.scenario.cluster.software.is_derived, spec.seed));
+    let mut run = |spec: RunSpec| Ok(further(spec.scenario.cluster.software.derives_facts(), spec.seed));
     gate.decide(&RunSpec::new(name, scenario, 1), &mut first, &mut run).unwrap();
     first
 }
@@ -34,7 +34,7 @@ fn always(here: Record, there: Record) -> impl Fn(bool, u64) -> Record {
 }
 
 fn gate() -> KnownFailures {
-    KnownFailures { baseline: Some(Software::built_in(true)), ..KnownFailures::default() }
+    KnownFailures { baseline: Some(Software::BuiltIn { derives_facts: true }), ..KnownFailures::default() }
 }
 
 fn summary(records: &[Record]) -> Summary {

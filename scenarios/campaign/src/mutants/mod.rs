@@ -205,7 +205,7 @@ impl Campaign {
         let mutated = self.kafka.with_mutant(mutant).0;
         let spec_of = |(named, _): &(&Named, &Control)| {
             let mut spec = self.spec(named);
-            spec.scenario.cluster.software.apache = Some(mutated.clone());
+            spec.scenario.cluster.software = scenarios_file::Software::Apache(mutated.clone());
             spec
         };
         let with_crashes =

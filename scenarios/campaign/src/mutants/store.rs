@@ -50,7 +50,7 @@ pub struct Store {
 impl Header {
     fn of(campaign: &Campaign) -> io::Result<Self> {
         let texts: String = campaign.scenarios.iter().map(|named| named.scenario.to_toml()).collect();
-        let software = scenarios_file::Software::of_apache(campaign.kafka.0.clone());
+        let software = scenarios_file::Software::Apache(campaign.kafka.0.clone());
         let kafka = software.identity();
         Ok(Header {
             schema: SCHEMA.to_owned(),

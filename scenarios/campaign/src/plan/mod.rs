@@ -260,8 +260,7 @@ impl Plan {
     }
 
     pub fn identity(&self) -> Identity {
-        let changes =
-            self.scenarios.first().and_then(|first| first.scenario.cluster.software.apache.as_ref()?.changes());
+        let changes = self.scenarios.first().and_then(|first| first.scenario.cluster.software.changes());
         Identity {
             campaign: self.campaign,
             runs: self.runs,

@@ -32,7 +32,7 @@ impl FixTest {
     pub fn of(spec: &RunSpec) -> Option<Self> {
         let has_guests = match spec.clients {
             ClientSpec::Simulated(_) => true,
-            ClientSpec::Workloads => !spec.scenario.cluster.software.is_built_in(),
+            ClientSpec::Workloads => spec.scenario.cluster.software.runs_as_guests(),
             _ => false,
         };
         let is_of_one_seed = spec.named == crate::swarm::NAME || spec.crash_point.is_some() || spec.until.is_some();

@@ -158,7 +158,7 @@ pub(super) fn earlier(scenario: &Scenario) -> Vec<Scenario> {
 
 /// Smaller clusters. Steps that name a removed node get the last one that remains.
 pub(super) fn fewer_nodes(scenario: &Scenario) -> Vec<Scenario> {
-    if scenario.cluster.software.system.is_some() {
+    if !scenario.cluster.software.is_configured_by_scenario() {
         return Vec::new();
     }
     let (brokers, controllers) = (scenario.cluster.brokers, scenario.cluster.controllers);

@@ -96,7 +96,7 @@ fn objections(scenario: &Scenario) -> usize {
 impl Search<'_> {
     fn reduce_everything(&mut self) {
         // This comes first: unless losses are allowed, removing a setting could replace the bug by a documented loss.
-        let has_own_nodes = self.best.scenario.cluster.software.system.is_none();
+        let has_own_nodes = self.best.scenario.cluster.software.is_configured_by_scenario();
         if has_own_nodes && self.best.scenario.expect.allowed != scenarios_file::Allowed::Counted {
             let mut lenient = self.best.scenario.clone();
             lenient.expect.allowed = scenarios_file::Allowed::Counted;

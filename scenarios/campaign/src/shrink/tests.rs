@@ -62,9 +62,9 @@ fn only_what_the_failure_needs_remains_even_if_that_takes_another_seed() {
 #[test]
 fn every_candidate_runs_on_the_broker_of_the_original() {
     let mut scenario: Scenario = LARGE.parse().unwrap();
-    scenario.cluster.software.is_derived = true;
+    scenario.cluster.software = scenarios_file::Software::BuiltIn { derives_facts: true };
     let simulate: Simulate = |scenario, seed, bug| {
-        assert!(scenario.cluster.software.is_derived);
+        assert!(scenario.cluster.software.derives_facts());
         wipe_and_pause(scenario, seed, bug)
     };
     let job = Job { spec: &scenarios_spec::RunSpec::new("", scenario, 100), jobs: 1, runs: RUNS };

@@ -4,6 +4,7 @@
 
 use crate::plan::declared;
 use checker::{RequirementKind, Requirements};
+use scenarios_file::Software;
 use scenarios_program::{Error, Result};
 use scenarios_runner::phases::Options;
 use scenarios_spec::RunSpec;
@@ -20,8 +21,11 @@ const MAX_RUNS: u64 = 20_000;
 /// # Errors
 /// The run does not pass.
 pub fn confirm(spec: &RunSpec) -> Result<Requirements> {
-    if spec.scenario.cluster.software.is_derived {
-        return Err(Error::usage("--crash-points works only with our broker and its own reports"));
+    match spec.scenario.cluster.software {
+        Software::BuiltIn { derives_facts: false } | Software::Described(_) => {}
+        Software::BuiltIn { derives_facts: true } | Software::Apache(_) => {
+            return Err(Error::usage("--crash-points works only with our broker and its own reports"));
+        }
     }
     let report = spec.run(&Options { without_observations: true, ..Options::default() }).report;
     if let Some(failure) = reports::failure(&report) {

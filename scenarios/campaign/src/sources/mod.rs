@@ -25,7 +25,7 @@ pub fn objections(scenario: &Scenario, shortened: &Scenario, max_memory: Bytes) 
 
 /// Whether a scenario of the catalog belongs to a campaign on this broker.
 pub fn can_run_on(software: &Software, scenario: &Scenario) -> bool {
-    if software.system.is_none() {
+    if software.is_configured_by_scenario() {
         return scenarios_spec::refusals(software, scenario).is_empty();
     }
     // With the system's nodes, a nemesis may no longer have room.

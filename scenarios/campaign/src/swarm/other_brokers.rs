@@ -262,7 +262,7 @@ mod tests {
             message_rates: vec![MessageRate { from: "a".to_owned(), to: "store".to_owned(), per_minute: 600 }],
             ..BrokerSystem::default()
         };
-        let software = Software { system: Some(system.clone().into()), ..Software::default() };
+        let software = Software::Described(system.clone().into());
 
         let mut words = BTreeSet::new();
         for scenario in (0..300).map(|seed| draw(&software, &system, seed)) {

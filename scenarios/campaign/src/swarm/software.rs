@@ -45,23 +45,27 @@ fn attempt(software: &Software, kept: &Config, seed: u64, must_be_small: bool) -
 /// Fits a draw or a variant to a broker and to the `kept` settings. `None` if it cannot run with them.
 pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed: u64) -> Option<Scenario> {
     // A follower of Apache Kafka may learn a high watermark only with the next record.
-    if software.is_derived {
+    if software.derives_facts() {
         draw.cluster.config.retain(|key, value| key != IDLE_INTERVAL || *value != ConfigValue::Integer(0));
     }
-    if software.apache.is_some() && stress::is_storm(&draw) {
-        stress::add_apache_settings(&mut draw);
+    match software {
+        Software::Apache(_) if stress::is_storm(&draw) => stress::add_apache_settings(&mut draw),
+        Software::BuiltIn { .. } | Software::Apache(_) | Software::Described(_) => {}
     }
     if kept.contains_key(KafkaVersion::KEY) {
         leave_features_to_version(&mut draw);
     }
     let mut draw = user_settings::apply(draw, kept, &mut Dice::new(seed, "user settings"))?;
-    if draw.cluster.kafka_version.is_some() && software.apache.is_none() {
-        draw = user_settings::avoid_differences(draw)?;
-    }
-    if software.apache.is_some() {
-        draw.run.max_work = Some(APACHE_WORK);
-    } else if !kept.is_empty() {
-        draw.run.max_work = Some(KEPT_WORK);
+    match software {
+        Software::BuiltIn { .. } | Software::Described(_) => {
+            if draw.cluster.kafka_version.is_some() {
+                draw = user_settings::avoid_differences(draw)?;
+            }
+            if !kept.is_empty() {
+                draw.run.max_work = Some(KEPT_WORK);
+            }
+        }
+        Software::Apache(_) => draw.run.max_work = Some(APACHE_WORK),
     }
     if software.has_upgrade() {
         // A restart between the stages of a sequence could leave the broker that loses power alone in the ISR.
@@ -71,15 +75,18 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
         let safety = Safety::of(&draw).unwrap_or(Safety::None);
         upgrades::add(&mut draw, &mut Dice::new(seed, "upgrade"), safety);
     }
-    let mut draw = Apache::of(software).iter().fold(draw, |draw, kafka| kafka.trim(draw));
+    let mut draw = match software {
+        Software::Apache(kafka) => Apache(kafka.clone()).trim(draw),
+        Software::BuiltIn { .. } | Software::Described(_) => draw,
+    };
 
     // The checks of tiered storage need what only our broker reports.
-    let is_judged = !(software.is_derived && draw.cluster.has_store());
+    let is_judged = !(software.derives_facts() && draw.cluster.has_store());
     if !is_judged || !user_settings::fits(&draw, kept) || !scenarios_spec::refusals(software, &draw).is_empty() {
         return None;
     }
     // A delay of a thread would outlast the timeouts of a storm.
-    if software.has_agent() && !stress::is_storm(&draw) {
+    if software.agent().is_some() && !stress::is_storm(&draw) {
         super::faults::thread_delays::add(&mut draw, &mut Dice::new(seed, "threads"));
     }
     Some(draw)
@@ -101,10 +108,11 @@ pub fn can_keep(software: &Software, kept: &Config) -> bool {
 
 /// The scenario of the swarm for a seed: the first draw that this broker can run with the `kept` settings.
 pub fn draw_for(software: &Software, kept: &Config, seed: u64) -> Scenario {
-    if let Some(system) = &software.system {
-        return super::other_brokers::draw(software, system, seed);
-    }
-    let is_small = software.apache.is_some() && Dice::new(seed, "size").percent(SMALL_CHANCE);
+    let is_small = match software {
+        Software::BuiltIn { .. } => false,
+        Software::Apache(_) => Dice::new(seed, "size").percent(SMALL_CHANCE),
+        Software::Described(system) => return super::other_brokers::draw(software, system, seed),
+    };
     let own_seed = |nth: u64| if nth == 0 { seed } else { xxh3_64_with_seed(&nth.to_le_bytes(), seed) };
     let storms = if stress::is_drawn(seed) && kept.is_empty() { MAX_STORMS } else { 0 };
     let found =
@@ -129,7 +137,7 @@ mod tests {
     fn kafkas_own_validation_accepts_the_settings_of_200_draws() {
         let version = std::env::var("KAFKA_VERSION").unwrap_or("4.3.1".to_owned());
         let kafka = Apache::find(&version, &Tuning::default()).unwrap().0;
-        let software = Software::of_apache(kafka.clone());
+        let software = Software::Apache(kafka.clone());
         let folder = tempfile::tempdir().unwrap();
         // Small draws are some of these, but the search for them is slow in a debug build.
         let draws = (5000..MAX_DRAWS)

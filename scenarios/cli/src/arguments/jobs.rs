@@ -3,7 +3,7 @@
 use reports::text::counted;
 use scenarios_apache::{MAX_NODES, NODE_BYTES};
 use scenarios_campaign::swarm;
-use scenarios_file::Scenario;
+use scenarios_file::{Scenario, Software};
 use std::num::NonZeroUsize;
 
 /// The requested number of jobs, or the number of cores that this process may use.
@@ -16,7 +16,11 @@ pub(crate) fn jobs_for<'a>(requested: Option<NonZeroUsize>, scenarios: impl Iter
     let nodes = |scenario: &Scenario| {
         if scenario.name == swarm::NAME { MAX_NODES } else { scenario.cluster.node_ids().count() }
     };
-    let jvms = scenarios.filter(|scenario| scenario.cluster.software.apache.is_some()).map(nodes).max().unwrap_or(0);
+    let jvms_of = |scenario: &Scenario| match scenario.cluster.software {
+        Software::Apache(_) => nodes(scenario),
+        Software::BuiltIn { .. } | Software::Described(_) => 0,
+    };
+    let jvms = scenarios.map(jvms_of).max().unwrap_or(0);
     let wanted = jobs(requested);
     let room = scenarios_apache::free_memory().and_then(|free| free.checked_div(jvms as u64 * NODE_BYTES));
     let Some(room) = room else { return wanted };

@@ -5,6 +5,7 @@ use scenarios_campaign::engine::out_folder;
 use scenarios_campaign::plan::Plan;
 use scenarios_campaign::sources::corpus;
 use scenarios_campaign::sources::corpus::Search;
+use scenarios_file::Software;
 use scenarios_program::{Error, Result};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,9 +22,10 @@ pub(crate) fn create(dir: &Path) -> Result<()> {
 }
 
 pub(crate) fn search(plan: &Plan, dir: &Path, out: Option<&Path>) -> Result<Search> {
-    // A campaign on Apache Kafka only reads its corpus.
-    if plan.scenarios[0].scenario.cluster.software.apache.is_none() {
-        create(dir)?;
+    match plan.scenarios[0].scenario.cluster.software {
+        Software::BuiltIn { .. } | Software::Described(_) => create(dir)?,
+        // A campaign on Apache Kafka only reads its corpus.
+        Software::Apache(_) => {}
     }
     let search = Search::open(plan, Some(dir), out_folder(out)).map_err(invalid)?;
     search.notes.iter().for_each(|note| eprintln!("note: {note}"));

@@ -195,7 +195,7 @@ impl Recorded {
             built_in.disk.model.get_or_insert(usual_disk);
             built_in == scenario
         });
-        scenario.cluster.software.is_derived = stored.derives_facts;
+        scenario.cluster.software = Software::BuiltIn { derives_facts: stored.derives_facts };
         scenario.cluster.given = stored.given.unwrap_or_default();
 
         let named = match clients {
@@ -282,7 +282,7 @@ impl Recorded {
         }
         if !self.kafka["version"].is_string() || typed.kafka.is_some() {
             return Ok(BrokerArgs {
-                derive_facts: self.spec.scenario.cluster.software.is_derived,
+                derive_facts: self.spec.scenario.cluster.software.derives_facts(),
                 cold_jvm: self.kafka["warm_jvm"] == false,
                 ..typed
             });

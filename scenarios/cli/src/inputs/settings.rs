@@ -58,7 +58,11 @@ impl Settings {
         flags.extend(args.run_to_end.then(|| "--run-to-end".to_owned()));
         flags.extend(args.crash_at_change.iter().flat_map(|nth| ["--crash-at-change".to_owned(), nth.to_string()]));
         let software = software(&args.broker)?;
-        let release = software.apache.as_ref().map(|kafka| kafka.version.as_str());
+        let kafka = match &software {
+            Software::Apache(kafka) => Some(Apache(kafka.clone())),
+            Software::BuiltIn { .. } | Software::Described(_) => None,
+        };
+        let release = kafka.as_ref().map(|kafka| kafka.version.as_str());
         let source = if args.config.is_empty() && application.is_none() { "--set" } else { "--config" };
         overrides.choose_broker(release).map_err(|reasons| refuse(source, &reasons, Error::InvalidFile))?;
         match overrides.version() {
@@ -69,7 +73,9 @@ impl Settings {
             Some(version) if release.is_none() => eprintln!("note: simulating the features of Kafka {version}"),
             _ => {}
         }
-        if let Some((kafka, newer)) = Apache::of(&software).and_then(|kafka| Some((kafka.clone(), kafka.newer()?))) {
+        if let Some(kafka) = &kafka
+            && let Some(newer) = kafka.newer()
+        {
             let dropped: Vec<&str> =
                 overrides.file_keys().iter().map(String::as_str).filter(|key| kafka.drops(key)).collect();
             let line = format!("Apache Kafka {} has dropped these settings: {}", newer.version, dropped.join(", "));
@@ -117,7 +123,10 @@ impl Settings {
     pub(crate) fn suit(&self, named: &str, scenario: &Scenario) -> bool {
         let mut changed = scenario.clone();
         self.overrides.apply(&mut changed, is_built_in(named)).is_ok()
-            && (self.software.apache.is_some() || changed.missing_features().is_empty())
+            && match self.software {
+                Software::BuiltIn { .. } | Software::Described(_) => changed.missing_features().is_empty(),
+                Software::Apache(_) => true,
+            }
     }
 
     /// Changes the scenario, and checks that it can run to its end, or up to `until`.
@@ -158,11 +167,13 @@ impl Settings {
         scenario.cluster.given.assumptions.extend(assumed);
         warnings.extend(scenarios_file::config_warnings(scenario).into_iter().filter(|line| !earlier.contains(line)));
         print("warning", named, &warnings);
-        if let Some(kafka) = Apache::of(&self.software)
-            && scenario.cluster.has_store()
-            && let Err(error @ Unavailable { may_pass: true, .. }) = kafka.fetch_plug_ins()
-        {
-            return Err(unavailable("--kafka", error));
+        match &self.software {
+            Software::Apache(kafka) if scenario.cluster.has_store() => {
+                if let Err(error @ Unavailable { may_pass: true, .. }) = Apache(kafka.clone()).fetch_plug_ins() {
+                    return Err(unavailable("--kafka", error));
+                }
+            }
+            Software::BuiltIn { .. } | Software::Apache(_) | Software::Described(_) => {}
         }
 
         let mut shortened = scenario.clone();
@@ -221,7 +232,7 @@ pub(crate) fn software(args: &BrokerArgs) -> Result<Software> {
 }
 
 pub(crate) fn software_on(machine: &Machine, args: &BrokerArgs) -> Result<Software> {
-    let Some(given) = &args.kafka else { return Ok(Software::built_in(args.derive_facts)) };
+    let Some(given) = &args.kafka else { return Ok(Software::BuiltIn { derives_facts: args.derive_facts }) };
     if let Some(file) = args.system() {
         let flags = Tuning::from(args.tuning.clone()).flags();
         let tuned = flags.first().map_or("", String::as_str);
@@ -243,7 +254,7 @@ pub(crate) fn software_of(
     machine: &Machine,
 ) -> Result<Software, Unavailable> {
     let kafka = Apache::find(given, tuning)?;
-    Ok(Software::of_apache(if is_cold { kafka } else { kafka.warmed(machine) }.0))
+    Ok(Software::Apache(if is_cold { kafka } else { kafka.warmed(machine) }.0))
 }
 
 fn is_built_in(named: &str) -> bool {

@@ -9,6 +9,7 @@ use super::values::predicate::Predicate;
 use super::values::quantity::{ByteRate, Bytes, DurationRange, Proportion, SimDuration};
 use super::values::target::Target;
 use super::workload::{GroupMembership, Workload};
+use crate::Software;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -95,7 +96,10 @@ impl Scenario {
 
     /// The model that the file states, or the one that real servers have if the nodes stand for such servers.
     pub(crate) fn chosen_disk_model(&self) -> Option<DiskModel> {
-        let is_real = !self.cluster.software.is_built_in() || self.cluster.kafka_version.is_some();
+        let is_real = match self.cluster.software {
+            Software::BuiltIn { .. } => self.cluster.kafka_version.is_some(),
+            Software::Apache(_) | Software::Described(_) => true,
+        };
         self.disk.model.or(is_real.then_some(DiskModel::Ordered))
     }
 

@@ -39,8 +39,9 @@ impl Scenario {
     /// Chooses the broker. The file of a system also decides the nodes and the replication.
     pub fn use_software(&mut self, software: &Software) {
         self.cluster.software = software.clone();
-        if let Some(system) = &software.system {
-            system.fit(self);
+        match software {
+            Software::BuiltIn { .. } | Software::Apache(_) => {}
+            Software::Described(system) => system.fit(self),
         }
     }
 }

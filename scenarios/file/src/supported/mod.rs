@@ -4,6 +4,7 @@ mod internal_topics;
 mod operations;
 
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
+use crate::Software;
 use crate::grammar::action::event::EventKind;
 use crate::grammar::action::external_clients::{GUEST_ACTIONS, OUTSIDE_ACTIONS};
 use crate::grammar::action::{Action, Trigger};
@@ -81,11 +82,14 @@ pub(crate) fn check_layers(clients: ClientKind, layers: &Layers, scenario: &Scen
 /// Lines that name the scenario's settings without an effect, and those that a real cluster refuses.
 pub fn config_warnings(scenario: &Scenario) -> Vec<String> {
     let mut lines = Vec::new();
-    // Apache Kafka receives every key.
-    if scenario.cluster.software.apache.is_none() {
-        let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string()));
-        let warnings = broker_node::Config::warnings(&properties.collect());
-        lines.extend(warnings.iter().map(|line| line.replace("no effect here", "no effect on our broker")));
+    match scenario.cluster.software {
+        Software::BuiltIn { .. } | Software::Described(_) => {
+            let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string()));
+            let warnings = broker_node::Config::warnings(&properties.collect());
+            lines.extend(warnings.iter().map(|line| line.replace("no effect here", "no effect on our broker")));
+        }
+        // Apache Kafka receives every key.
+        Software::Apache(_) => {}
     }
 
     let broken = broken_rule(scenario);

@@ -183,7 +183,7 @@ mod tests {
             ..BrokerSystem::default()
         };
         let mut scenario: Scenario = format!("name = 't'\ntopic = [{{ name = 'x' }}]\n{steps}").parse().unwrap();
-        scenario.use_software(&Software { system: Some(system.clone().into()), ..Software::default() });
+        scenario.use_software(&Software::Described(system.clone().into()));
         refusals(&system, &scenario).join("\n")
     }
 

@@ -38,7 +38,7 @@ use checker::WhiteBox;
 use config::properties::{add_outside_listener, replace_voters_by_addresses};
 use group_members::Members;
 use network::request_faults::RequestFaults;
-use scenarios_file::Scenario;
+use scenarios_file::{Scenario, Software};
 use sim::{HostId, Incarnation, World};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -248,7 +248,10 @@ impl Cluster {
         let cluster_id = Uuid::draw(|| cluster_id.next_u64()).to_string();
         let mut hosts = BTreeMap::new();
         for node in scenario.cluster.node_ids() {
-            let given = scenario.cluster.software.system.as_ref().map(|system| system.broker(node));
+            let given = match &scenario.cluster.software {
+                Software::Described(system) => Some(system.broker(node)),
+                Software::BuiltIn { .. } | Software::Apache(_) => None,
+            };
             let name = given.map_or_else(|| node_name(node), |given| given.name.clone());
             let host = world.add_node(&name, Arc::new(|_, _| Box::pin(async {})));
             hosts.insert(node, host);

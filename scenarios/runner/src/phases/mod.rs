@@ -56,7 +56,7 @@ const AFTER_VIOLATION: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// Runs a scenario with its workloads on our broker.
 pub fn run_on_own_broker(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
-    let software = Arc::new(OwnBroker::new(scenario.cluster.software.is_derived));
+    let software = Arc::new(OwnBroker::new(scenario.cluster.software.derives_facts()));
     run_with(scenario, seed, options, software, Arc::new(Workloads)).0
 }
 

@@ -102,7 +102,7 @@ pub fn describe(given: &str) -> Result<Software, String> {
 }
 
 fn software(system: BrokerSystem) -> Software {
-    Software { system: Some(system.into()), ..Software::default() }
+    Software::Described(system.into())
 }
 
 fn of_system(path: &Path) -> Result<(Vec<Member>, Compose, BrokerKeys), String> {

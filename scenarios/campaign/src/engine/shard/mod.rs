@@ -19,7 +19,7 @@ pub(crate) use writer::{Call, Writer};
 use super::Reduction;
 use crate::plan::{Identity, Named};
 use crate::record::Record;
-use scenarios_file::Scenario;
+use scenarios_file::{Scenario, Software};
 use scenarios_host::machine::{Dependencies, publishable_hash};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -53,8 +53,11 @@ impl Header {
         // The file of a scenario shows neither where its settings came from, nor how its facts are gathered.
         let text = |scenario: &Scenario| {
             let software = &scenario.cluster.software;
-            let java = software.apache.as_ref().map(|kafka| &kafka.java_version);
-            format!("{} {:?} {} {java:?}", scenario.to_toml(), scenario.cluster.given, software.is_derived)
+            let java = match software {
+                Software::Apache(kafka) => Some(&kafka.java_version),
+                Software::BuiltIn { .. } | Software::Described(_) => None,
+            };
+            format!("{} {:?} {} {java:?}", scenario.to_toml(), scenario.cluster.given, software.derives_facts())
         };
         let scenarios = scenarios.iter().map(|named| text(&named.scenario)).collect::<String>() + arguments;
         // The options of Apache Kafka can contain a password, which only the digest may cover.

@@ -11,7 +11,7 @@ use crate::swarm;
 use reports::Seed;
 use reports::text::counted;
 use scenarios_application::Finished;
-use scenarios_file::Scenario;
+use scenarios_file::{Scenario, Software};
 use scenarios_runner::phases::{MAX_MEMORY, refused_workloads, requests_of, unmet_needs};
 use scenarios_spec::RunSpec;
 use std::collections::BTreeMap;
@@ -55,14 +55,15 @@ impl Search {
             .map(|(key, value)| format!(" {key}={value}"));
         let purpose = String::from_iter([swarm::NAME.to_owned()].into_iter().chain(settings));
         let mut corpus = Corpus::open(dir, &purpose)?;
-        if cluster.software.apache.is_some() {
-            corpus = corpus.without_written();
-        }
 
         let mut notes = std::mem::take(&mut corpus.warnings);
-        let mode = match cluster.software.apache {
-            Some(_) => confirm(plan, &corpus, &mut notes)?,
-            None => learn(plan, corpus)?,
+        let mode = match cluster.software {
+            Software::BuiltIn { .. } | Software::Described(_) => learn(plan, corpus)?,
+            Software::Apache(_) => {
+                let mut corpus = corpus.without_written();
+                notes.append(&mut corpus.warnings);
+                confirm(plan, &corpus, &mut notes)?
+            }
         };
         Ok(Search { plan: plan.clone(), mode, out: out.to_owned(), earlier: Mutex::default(), notes })
     }

@@ -14,7 +14,7 @@ use reports::hit::Client;
 use reports::kinds::KNOWN;
 use reports::text::counted;
 use reports::{Fingerprint, RunReport};
-use scenarios_file::{Action, Step};
+use scenarios_file::{Action, Software, Step};
 use scenarios_program::{Error, Result};
 use scenarios_runner::bench::real_time;
 use scenarios_runner::phases::{BUG_OF_TRIAL, NOT_REPEATABLE};
@@ -192,7 +192,10 @@ impl Hunter {
         }
         // Only a single command can run in real time.
         let is_command = matches!(&failed.spec.clients, ClientSpec::Simulated(clients) if clients.system.is_none());
-        let has_real_time = is_command && failed.spec.scenario.cluster.software.apache.is_none();
+        let has_real_time = match failed.spec.scenario.cluster.software {
+            Software::BuiltIn { .. } | Software::Described(_) => is_command,
+            Software::Apache(_) => false,
+        };
         let advice = has_real_time.then_some("If the application needs an external service, add --real-time.");
         ["That happened without any fault, so none was injected."]
             .into_iter()

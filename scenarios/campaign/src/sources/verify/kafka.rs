@@ -30,8 +30,7 @@ pub(crate) struct Order {
 impl Order {
     pub(crate) fn new(software: &Software, index: &Index) -> Self {
         let scenarios = kafka_scenarios(software);
-        let agent = software.apache.as_ref().and_then(|kafka| kafka.agent.as_ref());
-        let ranked = index.ranked(agent.map_or(&[], |agent| &agent.near_changes));
+        let ranked = index.ranked(software.agent().map_or(&[], |agent| &agent.near_changes));
         let order = Order::of(&Vec::from_iter(scenarios.iter().map(|named| named.named.as_str())), ranked);
         Order { left_out: names().count() - scenarios.len(), ..order }
     }

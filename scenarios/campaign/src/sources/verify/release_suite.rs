@@ -138,25 +138,29 @@ fn for_upgrade() -> Runs {
 impl ReleaseSuite {
     /// The shipped index orders the runs until `index` is complete. Most branches keep their hashes in another version.
     pub fn new(software: &Software, index: Index, campaign: u64, bug: Option<Bug>) -> Self {
-        let order = match &software.apache {
-            Some(_) if software.has_upgrade() => kafka::Order::default(),
-            Some(_) if index.is_complete() => kafka::Order::new(software, &index),
-            Some(_) => kafka::Order::new(software, &Index::shipped()),
-            None => kafka::Order::default(),
+        let order = match software {
+            Software::BuiltIn { .. } | Software::Described(_) => kafka::Order::default(),
+            Software::Apache(_) if software.has_upgrade() => kafka::Order::default(),
+            Software::Apache(_) if index.is_complete() => kafka::Order::new(software, &index),
+            Software::Apache(_) => kafka::Order::new(software, &Index::shipped()),
         };
-        let mut runs = match &software.apache {
-            None if software.system.is_some() => on_system(),
-            None => on_own_broker(campaign),
-            Some(_) if software.has_upgrade() => for_upgrade(),
-            Some(_) => of_part(Part::Catalog, order.names()),
+        let (mut runs, has_known_bugs) = match software {
+            Software::BuiltIn { .. } => (on_own_broker(campaign), false),
+            Software::Apache(_) if software.has_upgrade() => (for_upgrade(), false),
+            Software::Apache(_) => (of_part(Part::Catalog, order.names()), true),
+            Software::Described(_) => (on_system(), false),
+        };
+        let keeps_required_steps = match software {
+            Software::BuiltIn { .. } | Software::Apache(_) => true,
+            // Another broker may never send the message that a step waits for. The report counts the effects.
+            Software::Described(_) => false,
         };
 
         let mut scenarios = BTreeMap::from([(swarm::NAME.to_owned(), Named::swarm().on(software))]);
         for (_, name) in &runs {
             scenarios.entry(name.clone()).or_insert_with(|| {
                 let mut scenario = scenarios_file::find(name).expect("it was listed").scenario;
-                // Another broker may never send the message that a step waits for. The report counts the effects.
-                scenario.steps.iter_mut().for_each(|step| step.required &= software.system.is_none());
+                scenario.steps.iter_mut().for_each(|step| step.required &= keeps_required_steps);
                 Named::for_broker(name, scenario).on(software)
             });
         }
@@ -164,10 +168,10 @@ impl ReleaseSuite {
         scenarios.retain(|_, named| named.is_swarm() || can_run_on(software, &named.scenario));
         runs.retain(|(_, name)| scenarios.contains_key(name));
 
-        let compared = COMPARED[usize::from(!software.is_built_in())];
+        let compared = COMPARED[usize::from(software.runs_as_guests())];
         let sample = runs.iter().step_by((runs.len() / compared).max(1)).take(compared).map(|(_, name)| name);
         runs.extend(of_part(Part::Determinism, sample));
-        if software.apache.is_some() && !software.has_upgrade() {
+        if has_known_bugs {
             runs.extend(of_part(Part::KnownBugs, KnownBug::all().map(|bug| bug.scenario)));
         }
         let left_out = all - scenarios.len() + order.left_out;
@@ -208,14 +212,19 @@ impl ReleaseSuite {
         let software = scenarios_spec::node_software(&self.software, None, Default::default());
         let checks = checker::CHECKS.iter().filter(|check| software.behavior().turns_off(check.id).is_none());
         let parts = (0..self.needed()).map(|k| self.run(k).map_or(Part::Swarm, |(part, _)| *part));
+        let (is_apache_kafka, untested) = match &self.software {
+            Software::BuiltIn { .. } => (false, None),
+            Software::Apache(_) => (true, None),
+            Software::Described(system) => (false, Some(black_box::untested(system))),
+        };
         Demands {
             runs: parts.collect(),
             checks: checks.map(|check| check.id.to_owned()).collect(),
             left_out: self.left_out as u64,
             removed_places: self.removed.as_ref().map(|removed| removed.places.clone()).unwrap_or_default(),
             needs_all_changes: self.needs_all_changes,
-            is_apache_kafka: self.software.apache.is_some(),
-            untested: self.software.system.as_deref().map(black_box::untested),
+            is_apache_kafka,
+            untested,
             is_unchanged: self.is_unchanged,
             build: self.build.clone(),
         }

@@ -17,8 +17,10 @@ pub(crate) struct RemovedConditions {
 }
 
 fn agent_of(software: &Software) -> Option<&Agent> {
-    let kafka = software.apache.as_deref()?;
-    kafka.upgrade.as_deref().unwrap_or(kafka).agent.as_ref()
+    match software {
+        Software::Apache(kafka) => kafka.upgrade.as_ref().unwrap_or(kafka).agent.as_ref(),
+        Software::BuiltIn { .. } | Software::Described(_) => None,
+    }
 }
 
 /// Removed sides are numbered after the changed methods and places.

@@ -11,7 +11,7 @@ use scenarios_apache::{Apache, Mutant};
 use scenarios_campaign::engine::{in_parallel, interruption, watch_signals};
 use scenarios_campaign::mutants::{Campaign, Report, Selection, Store};
 use scenarios_campaign::plan::Named;
-use scenarios_file::NO_MUTANT;
+use scenarios_file::{NO_MUTANT, Software};
 use scenarios_program::{Error, Result};
 use scenarios_runner::bench::real_time;
 use std::io;
@@ -160,7 +160,10 @@ pub(crate) fn mutants(args: &MutantsArgs, common: &Common) -> Result<()> {
     let mut given = SettingArgs { broker: args.broker.clone(), ..SettingArgs::default() };
     let named = given.broker.tuning.mutant.replace(NO_MUTANT.to_owned());
     let settings = Settings::read(&given)?;
-    let kafka = Apache::of(&settings.software).expect("--kafka was given");
+    let kafka = match &settings.software {
+        Software::Apache(kafka) => Apache(kafka.clone()),
+        Software::BuiltIn { .. } | Software::Described(_) => unreachable!("--kafka names Apache Kafka"),
+    };
 
     let selection = Selection { classes: args.classes.clone(), sample: args.sample };
     let all = kafka.mutants().and_then(|all| selection.of_classes(all)).map_err(Error::Usage)?;

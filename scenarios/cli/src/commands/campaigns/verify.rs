@@ -82,8 +82,11 @@ pub(crate) fn verify(mut args: VerifyArgs, common: &Common) -> Result<Requiremen
     {
         suite.watch_removed_conditions(software);
     }
-    let tested = software.apache.iter().map(|_| format!(", for Apache Kafka {}", software.identity()));
-    let tested = tested.chain(software.system.iter().map(|_| format!(", for {}", software.identity())));
+    let tested = match software {
+        Software::BuiltIn { .. } => None,
+        Software::Apache(_) => Some(format!(", for Apache Kafka {}", software.identity())),
+        Software::Described(_) => Some(format!(", for {}", software.identity())),
+    };
     let against = known_failures.baseline.iter().map(|baseline| format!(", against {}", baseline.identity()));
     suite.build = [build].into_iter().chain(tested).chain(against).collect();
     suite.needs_all_changes = args.all_changes;
@@ -96,9 +99,9 @@ pub(crate) fn verify(mut args: VerifyArgs, common: &Common) -> Result<Requiremen
     if args.time.is_none() {
         options.shrink_time = options.shrink_time.and(match &software {
             // On Apache Kafka, a few candidates cost as much as the verdict.
-            Software { apache: Some(_), .. } => None,
-            Software { system: Some(_), .. } => Some(SYSTEM_SHRINK_TIME),
-            _ => Some(SHRINK_TIME),
+            Software::Apache(_) => None,
+            Software::Described(_) => Some(SYSTEM_SHRINK_TIME),
+            Software::BuiltIn { .. } => Some(SHRINK_TIME),
         });
     }
     Campaign { plan, source: Arc::new(suite), options }.run()
@@ -106,7 +109,7 @@ pub(crate) fn verify(mut args: VerifyArgs, common: &Common) -> Result<Requiremen
 
 /// The runs would show this only at their end.
 fn note_unreached_changes(software: &Software, broker: &BrokerArgs) {
-    let Some(agent) = software.apache.as_ref().and_then(|kafka| kafka.agent.as_ref()) else { return };
+    let Some(agent) = software.agent() else { return };
     let Some(older) = broker.tuning.changes_since.as_ref().or(broker.kafka.as_ref()) else { return };
     if let Some(unreached) = Index::unreached(older, &agent.former_places) {
         eprintln!("note: in {older}, no scenario of the suite has reached this changed code: {unreached}");

@@ -14,6 +14,7 @@ use scenarios_application::Finished;
 use scenarios_campaign::engine::{create_folder, publish_run};
 use scenarios_campaign::record::FixTest;
 use scenarios_campaign::swarm;
+use scenarios_file::Software;
 use scenarios_program::shell::{program, quote_path};
 use scenarios_program::{Error, Result};
 use scenarios_runner::phases::{Options, Phase, Status};
@@ -101,8 +102,14 @@ pub(crate) fn run(args: &RunArgs, common: &Common) -> Result<Requirements> {
     ])?;
     let application = simulated_application::optional(&args.simulation)?.map(Arc::new);
     let settings = Settings::read_for(&args.settings, application.as_deref())?;
-    if settings.software.apache.is_some() && (args.bug.is_some() || args.log.is_some()) {
-        return Err(Error::usage("--bug and --log apply only to our broker; kafka.log has the logs of Apache Kafka"));
+    match settings.software {
+        Software::Apache(_) if args.bug.is_some() || args.log.is_some() => {
+            return Err(Error::usage(
+                "--bug and --log apply only to our broker; kafka.log has the logs of Apache Kafka",
+            ));
+        }
+        // Both flags were refused above for a described broker.
+        Software::BuiltIn { .. } | Software::Apache(_) | Software::Described(_) => {}
     }
     let mut loaded = match &application {
         Some(_) if args.until.is_some() => return Err(Error::usage("--until does not apply to a command")),
@@ -128,7 +135,7 @@ pub(crate) fn run(args: &RunArgs, common: &Common) -> Result<Requirements> {
 
     let scenario = &spec.scenario;
     let out = if args.no_files { PathBuf::new() } else { new_folder(args.out.as_deref(), &scenario.name, seed)? };
-    let has_guest_logs = !args.no_files && (application.is_some() || !settings.software.is_built_in());
+    let has_guest_logs = !args.no_files && (application.is_some() || settings.software.runs_as_guests());
     if has_guest_logs {
         // The line that a hunt prints reads the scenario from the folder that was just replaced. It must still work after Ctrl+C.
         let _ = spec.save_scenario(&out);
@@ -195,10 +202,11 @@ fn print_next_steps(spec: &RunSpec, text: &str, Finished { report, log, .. }: &F
 
 /// The arguments that no command reads from a run's folder: the choice of Apache Kafka, and the application.
 fn typed_again(spec: &RunSpec) -> String {
-    let mut words = Vec::new();
-    if let Some(kafka) = &spec.scenario.cluster.software.apache {
-        words = [spec.scenario.cluster.software.flags()[..2].to_vec(), kafka.tuning.flags()].concat();
-    }
+    let software = &spec.scenario.cluster.software;
+    let words = match software {
+        Software::Apache(kafka) => [software.flags()[..2].to_vec(), kafka.tuning.flags()].concat(),
+        Software::BuiltIn { .. } | Software::Described(_) => Vec::new(),
+    };
     let mut line: String = words.iter().map(|word| format!(" {}", scenarios_program::shell::quote(word))).collect();
     if let scenarios_spec::ClientSpec::Simulated(application) = &spec.clients {
         line += &application.options.typed(&application.command);

@@ -1,6 +1,7 @@
 //! The version of the real cluster that a scenario stands for, and the features that follow from that version.
 
 use super::{Cluster, Config};
+use crate::Software;
 use crate::grammar::values::quantity::written_as_text;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Serialize, Serializer};
@@ -116,7 +117,10 @@ impl Cluster {
     /// The version of Kafka that our broker stands in for. `None` with Apache Kafka, which has its own features.
     #[must_use]
     pub fn emulated_version(&self) -> Option<KafkaVersion> {
-        self.software.apache.is_none().then_some(self.kafka_version?)
+        match self.software {
+            Software::BuiltIn { .. } | Software::Described(_) => self.kafka_version,
+            Software::Apache(_) => None,
+        }
     }
 
     /// Adds settings for all nodes. [`KafkaVersion::KEY`] among them sets the version.

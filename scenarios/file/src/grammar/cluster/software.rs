@@ -1,5 +1,6 @@
 //! The choice of a broker, as plain data. Only the command line makes it.
 
+use crate::{BrokerSystem, ClientKind};
 use reports::changes::{Changes, Place};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,14 +11,24 @@ pub const METADATA_VERSION: &str = "metadata.version";
 /// With this value of `--mutant`, Kafka has the switches of all mutants, but none is on.
 pub const NO_MUTANT: &str = "none";
 
-/// The broker that the nodes of a scenario begin with. The default is ours.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct Software {
-    pub apache: Option<Arc<Installation>>,
-    /// Any other Kafka-compatible broker.
-    pub system: Option<Arc<crate::BrokerSystem>>,
-    /// The judge gets its facts from files and messages, as it always does for Apache Kafka.
-    pub is_derived: bool,
+/// The broker that the nodes of a scenario begin with. Match it without a wildcard, so that a new kind of broker fails
+/// to compile wherever it needs a decision.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Software {
+    /// Our broker, which runs inside this program.
+    BuiltIn {
+        /// The checker ignores the broker's own reports, and derives its facts from files and messages.
+        derives_facts: bool,
+    },
+    Apache(Arc<Installation>),
+    /// Any other Kafka-compatible broker, as a system file or a Compose file describes it.
+    Described(Arc<BrokerSystem>),
+}
+
+impl Default for Software {
+    fn default() -> Self {
+        Software::BuiltIn { derives_facts: false }
+    }
 }
 
 /// One installation of Apache Kafka, and the Java that runs it.
@@ -133,19 +144,11 @@ fn as_value(path: &str) -> String {
 }
 
 impl Software {
-    /// Our broker. With `is_derived`, its own reports are ignored.
-    pub fn built_in(is_derived: bool) -> Self {
-        Software { is_derived, ..Software::default() }
-    }
-
-    pub fn of_apache(kafka: Arc<Installation>) -> Self {
-        Software { apache: Some(kafka), system: None, is_derived: true }
-    }
-
     /// The arguments that give another `trial run` the same broker.
     pub fn flags(&self) -> Vec<String> {
-        match &self.apache {
-            Some(kafka) => {
+        match self {
+            Software::BuiltIn { derives_facts } => Vec::from_iter(derives_facts.then(|| "--derive-facts".to_owned())),
+            Software::Apache(kafka) => {
                 let cold = kafka.image.is_none().then_some("--cold-jvm");
                 ["--kafka", &as_value(&kafka.given)]
                     .into_iter()
@@ -154,27 +157,17 @@ impl Software {
                     .chain(kafka.tuning.flags())
                     .collect()
             }
-            None if let Some(system) = &self.system => vec!["--kafka".to_owned(), as_value(&system.given)],
-            None => self.is_derived.then(|| "--derive-facts".to_owned()).into_iter().collect(),
+            Software::Described(system) => vec!["--kafka".to_owned(), as_value(&system.given)],
         }
-    }
-
-    /// Whether the nodes run our broker inside this program, and not as simulated processes.
-    pub fn is_built_in(&self) -> bool {
-        self.apache.is_none() && self.system.is_none()
-    }
-
-    /// The clients for which a scenario with workloads is read.
-    pub fn client_kind(&self) -> crate::ClientKind {
-        if self.system.is_some() { crate::ClientKind::OwnWithServices } else { crate::ClientKind::Own }
     }
 
     /// Tells builds of Apache Kafka and of other brokers apart. Empty for our broker.
     pub fn identity(&self) -> String {
-        if let Some(system) = &self.system {
-            return format!("{} with the programs {}", system.given, system.digest);
-        }
-        let Some(first) = &self.apache else { return String::new() };
+        let first = match self {
+            Software::BuiltIn { .. } => return String::new(),
+            Software::Apache(kafka) => kafka,
+            Software::Described(system) => return format!("{} with the programs {}", system.given, system.digest),
+        };
         let jars = |kafka: &Arc<Installation>| {
             format!(
                 "{} with the jars {}{}",
@@ -187,21 +180,77 @@ impl Software {
         [vec![jars(first)], upgrade.collect(), first.tuning.mutant_flags(), first.tuning.jvm_flags()].concat().join(" ")
     }
 
-    pub fn has_agent(&self) -> bool {
-        self.apache.as_ref().is_some_and(|kafka| kafka.agent.is_some())
+    /// The clients for which a scenario with workloads is read.
+    pub fn client_kind(&self) -> ClientKind {
+        match self {
+            Software::BuiltIn { .. } | Software::Apache(_) => ClientKind::Own,
+            Software::Described(_) => ClientKind::OwnWithServices,
+        }
+    }
+
+    /// Whether the nodes are simulated processes, which write logs and depend on the files of this machine.
+    pub fn runs_as_guests(&self) -> bool {
+        match self {
+            Software::BuiltIn { .. } => false,
+            Software::Apache(_) | Software::Described(_) => true,
+        }
+    }
+
+    /// Whether the checker derives what the nodes do from their files and messages.
+    pub fn derives_facts(&self) -> bool {
+        match self {
+            Software::BuiltIn { derives_facts } => *derives_facts,
+            Software::Apache(_) => true,
+            // Only its responses are checked.
+            Software::Described(_) => false,
+        }
+    }
+
+    /// Whether a scenario decides the number of nodes and their settings.
+    pub fn is_configured_by_scenario(&self) -> bool {
+        match self {
+            Software::BuiltIn { .. } | Software::Apache(_) => true,
+            Software::Described(_) => false,
+        }
+    }
+
+    /// The Java agent of the version that the nodes begin with.
+    pub fn agent(&self) -> Option<&Agent> {
+        match self {
+            Software::Apache(kafka) => kafka.agent.as_ref(),
+            Software::BuiltIn { .. } | Software::Described(_) => None,
+        }
+    }
+
+    /// The changed code that the agent watches. See [`Installation::changes`].
+    pub fn changes(&self) -> Option<Changes> {
+        match self {
+            Software::Apache(kafka) => kafka.changes(),
+            Software::BuiltIn { .. } | Software::Described(_) => None,
+        }
     }
 
     pub fn has_mutant(&self) -> bool {
-        self.apache.as_ref().is_some_and(|kafka| kafka.tuning.mutant.as_ref().is_some_and(|name| name != NO_MUTANT))
+        match self {
+            Software::Apache(kafka) => kafka.tuning.mutant.as_ref().is_some_and(|name| name != NO_MUTANT),
+            Software::BuiltIn { .. } | Software::Described(_) => false,
+        }
     }
 
     /// Whether the agent can report the event `changed-line`.
     pub fn watches_changes(&self) -> bool {
-        self.apache.as_ref().is_some_and(|kafka| kafka.tuning.mutant.is_some() || kafka.changed_methods().is_some())
+        match self {
+            Software::Apache(kafka) => kafka.tuning.mutant.is_some() || kafka.changed_methods().is_some(),
+            Software::BuiltIn { .. } | Software::Described(_) => false,
+        }
     }
 
+    /// Whether the step `upgrade` installs another version.
     pub fn has_upgrade(&self) -> bool {
-        self.apache.as_ref().is_some_and(|kafka| kafka.upgrade.is_some())
+        match self {
+            Software::Apache(kafka) => kafka.upgrade.is_some(),
+            Software::BuiltIn { .. } | Software::Described(_) => false,
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use crate::node_names::{log_dir, node_name};
 use broker_node::Config;
 use broker_types::NodeId;
 use broker_wire::records::control::VoterListener;
-use scenarios_file::Scenario;
+use scenarios_file::{Scenario, Software};
 use std::collections::BTreeMap;
 
 pub fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, String> {
@@ -111,8 +111,10 @@ pub fn refused_by_nodes(scenario: &Scenario) -> Option<broker_node::ConfigError>
 /// `bootstrap.servers` of a scenario.
 #[must_use]
 pub fn bootstrap(scenario: &Scenario) -> Vec<(String, u16)> {
-    match &scenario.cluster.software.system {
-        Some(system) => system.brokers.iter().map(|broker| (broker.name.clone(), broker.port)).collect(),
-        None => scenario.cluster.broker_ids().map(|id| (node_name(id), BROKER_PORT)).collect(),
+    match &scenario.cluster.software {
+        Software::Described(system) => system.brokers.iter().map(|broker| (broker.name.clone(), broker.port)).collect(),
+        Software::BuiltIn { .. } | Software::Apache(_) => {
+            scenario.cluster.broker_ids().map(|id| (node_name(id), BROKER_PORT)).collect()
+        }
     }
 }

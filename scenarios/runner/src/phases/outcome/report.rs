@@ -14,7 +14,7 @@ use checker::{CheckOutcome, CheckResult, Context, History, Isolation, OpKind, Ou
 use reports::impact::Facts;
 use reports::impact::{Impact, Kind};
 use reports::{CheckLine, ClientResults, Lag, Notes, RunRecord, RunReport};
-use scenarios_file::Scenario;
+use scenarios_file::{Scenario, Software};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -72,7 +72,10 @@ pub(super) fn assemble(
         disconnections: shared.mailbox(|mailbox| std::mem::take(&mut mailbox.disconnections)),
         former_min_isr: shared.settings(|settings| std::mem::take(&mut settings.former_min_isr)),
         voters: scenario.cluster.controller_ids().collect(),
-        system: scenario.cluster.software.system.as_ref().map(|system| system.given.clone()),
+        system: match &scenario.cluster.software {
+            Software::Described(system) => Some(system.given.clone()),
+            Software::BuiltIn { .. } | Software::Apache(_) => None,
+        },
         traffic,
         scenery: scenery(scenario),
         ..RunRecord::default()

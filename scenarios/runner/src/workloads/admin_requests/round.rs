@@ -12,6 +12,7 @@ use broker_wire::messages::convert::{from_error_code, to_uuid};
 use broker_wire::messages::metadata_request::MetadataRequestTopic;
 use broker_wire::{Request, Response};
 use checker::Rule;
+use scenarios_file::Software;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -95,11 +96,13 @@ impl<'a> Round<'a> {
 
     /// Whether the cluster follows Apache Kafka 4.3. Earlier releases lack some requests, or return other errors.
     pub(super) fn has_current_rules(&self) -> bool {
-        let software = &self.caller.scenario.cluster.software;
-        software.apache.as_ref().is_none_or(|kafka| {
-            let release: Vec<u32> = kafka.version.split('.').map_while(|part| part.parse().ok()).take(2).collect();
-            release[..] >= [4, 3][..] && !software.has_upgrade()
-        })
+        match &self.caller.scenario.cluster.software {
+            Software::BuiltIn { .. } | Software::Described(_) => true,
+            Software::Apache(kafka) => {
+                let release: Vec<u32> = kafka.version.split('.').map_while(|part| part.parse().ok()).take(2).collect();
+                release[..] >= [4, 3][..] && kafka.upgrade.is_none()
+            }
+        }
     }
 
     fn begin(&mut self, home: Option<(String, i32)>) {

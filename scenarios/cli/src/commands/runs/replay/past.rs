@@ -103,7 +103,10 @@ impl Past {
             causes.push(listed("paths that only this run looked for, and that the bundle lacks", &bundle.unknown()));
         }
 
-        let java = self.record.kafka["java"].as_str().zip(spec.scenario.cluster.software.apache.as_ref());
+        let java = match &spec.scenario.cluster.software {
+            Software::Apache(kafka) => self.record.kafka["java"].as_str().zip(Some(kafka)),
+            Software::BuiltIn { .. } | Software::Described(_) => None,
+        };
         let (then, now) = (&self.record.cpu, Cpu::local());
         causes.extend([
             java.filter(|(was, kafka)| *was != kafka.java)
@@ -119,7 +122,7 @@ impl Past {
 
 /// The broker of a bundle. Its Apache Kafka runs only if the user has named its version.
 pub(super) fn software_of_bundle(path: &Path, bundle: &Arc<Bundle>, typed: &BrokerArgs) -> Result<Software> {
-    let Some(given) = &typed.kafka else { return Ok(Software::built_in(typed.derive_facts)) };
+    let Some(given) = &typed.kafka else { return Ok(Software::BuiltIn { derives_facts: typed.derive_facts }) };
     let packed: Option<Installation> =
         serde_json::from_value(bundle.record.kafka.clone()).map_err(|error| invalid(path, MACHINE, error))?;
     let packed = packed.ok_or_else(|| Error::usage("this bundle has no Apache Kafka; remove --kafka"))?;
@@ -132,5 +135,5 @@ pub(super) fn software_of_bundle(path: &Path, bundle: &Arc<Bundle>, typed: &Brok
         )));
     }
     let kafka = Apache(packed.into()).cold();
-    Ok(Software::of_apache(if typed.cold_jvm { kafka } else { kafka.warmed(&bundle.clone().into()) }.0))
+    Ok(Software::Apache(if typed.cold_jvm { kafka } else { kafka.warmed(&bundle.clone().into()) }.0))
 }

@@ -10,7 +10,7 @@ use broker_wire::messages::convert::{from_error_code, from_uuid, text, to_topic_
 use broker_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use broker_wire::messages::delete_topics_request::DeleteTopicState;
 use broker_wire::messages::{ApiKey, CreateTopicsRequest, DeleteTopicsRequest};
-use scenarios_file::{Action, DelayedRequestFault, EventKind, NodeDown, SimDuration, Target, Trigger};
+use scenarios_file::{Action, DelayedRequestFault, EventKind, NodeDown, SimDuration, Software, Target, Trigger};
 use sim::DiskPoint;
 use std::time::Duration;
 
@@ -191,8 +191,10 @@ impl Session<'_> {
             TOPIC_CONFIG.into_iter().chain([policy]).chain(is_tiered.then_some(TIERED_CONFIG).into_iter().flatten());
         // Another broker may know none of these settings.
         let config = config.filter(|setting| !self.driver.is_black_box || is_compacted && *setting == policy);
-        let system = self.driver.caller.scenario.cluster.software.system.as_ref();
-        let replicas = system.map_or(self.brokers().len().min(3) as u32, |system| system.replication_factor);
+        let replicas = match &self.driver.caller.scenario.cluster.software {
+            Software::BuiltIn { .. } | Software::Apache(_) => self.brokers().len().min(3) as u32,
+            Software::Described(system) => system.replication_factor,
+        };
         let topic = CreatableTopic::default()
             .with_name(to_topic_name(&self.topic))
             .with_num_partitions(PARTITIONS as i32)
