@@ -4,6 +4,7 @@ use broker_types::NodeId;
 use bytes::Bytes;
 use scenarios_file::Predicate;
 use scenarios_runner::cluster::mailbox::Order;
+use scenarios_system::Exit;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -22,31 +23,6 @@ pub enum Input {
     Checked(Exit, Bytes),
     /// The lines of assertions that a process has written.
     Asserted(Bytes),
-}
-
-/// How a process of the command ended.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Exit {
-    Code(i32),
-    Signal(i32),
-    NotStarted(String),
-}
-
-impl Exit {
-    /// What follows the name of the process in a sentence.
-    pub(super) fn phrase(&self) -> String {
-        match self {
-            Exit::Code(0) => "ended with exit code 0".to_owned(),
-            Exit::Code(code) => format!("failed with exit code {code}"),
-            Exit::Signal(signal) => format!("was ended by signal {signal}"),
-            Exit::NotStarted(why) => format!("could not start: {why}"),
-        }
-    }
-
-    /// Whether the program did not start, if a shell was to run it.
-    pub(super) fn is_refusal_of_shell(&self) -> bool {
-        matches!(self, Exit::Code(126 | 127) | Exit::NotStarted(_))
-    }
 }
 
 /// Why the run has to end although the command may still work.

@@ -9,7 +9,7 @@ impl ClientSpec {
     /// The folder from which the application's relative paths start.
     pub fn working_folder(&self) -> PathBuf {
         match self {
-            ClientSpec::Simulated(application) => application.folder.clone().into(),
+            ClientSpec::Simulated(application) => application.deployment.folder.clone().into(),
             _ => std::env::current_dir().unwrap_or_default(),
         }
     }
@@ -23,10 +23,10 @@ impl ClientSpec {
         let mut dependencies = Dependencies::of_application(&input, &folder);
 
         if let ClientSpec::Simulated(application) = self {
-            let images = application.members.iter().filter_map(|member| member.image());
+            let images = application.deployment.members.iter().filter_map(|member| member.image());
             let images = images.map(|(name, id)| (format!("image {name}").into(), id.into()));
-            let variables = Vec::from_iter(application.environment.iter().cloned().chain(images));
-            dependencies.add_invocation(&variables, &application.given_words(), &folder);
+            let variables = Vec::from_iter(application.deployment.environment.iter().cloned().chain(images));
+            dependencies.add_invocation(&variables, &application.deployment.given_words(), &folder);
         }
         if let ClientSpec::RealTime(service) = self {
             // Nothing records what a program reads in real time, so only the program itself is known.

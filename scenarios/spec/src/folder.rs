@@ -79,7 +79,9 @@ impl RunSpec {
             Software::BuiltIn { .. } | Software::Described(_) => None,
         };
         let (places, variables) = match &self.clients {
-            ClientSpec::Simulated(application) => (application.places(), variables::record(&application.environment)),
+            ClientSpec::Simulated(application) => {
+                (application.deployment.places(), variables::record(&application.deployment.environment))
+            }
             _ if kafka.is_some() => (Place::of_this_process(), Default::default()),
             _ => return Ok(()),
         };
@@ -122,7 +124,8 @@ impl RunSpec {
         }
         if let ClientSpec::Simulated(application) = &self.clients {
             std::fs::write(out.join(COMMAND_OPTIONS), application.options.without_secrets().encode())?;
-            let services = application.members.iter().filter(|_member| application.system.is_some());
+            let services =
+                application.deployment.members.iter().filter(|_member| application.deployment.file.is_some());
             save_output(&run.log, services.map(|member| &member.name), out)?;
         } else if let Some(guests) = &run.report.run.guests {
             save_output(&run.log, &guests.hosts, out)?;

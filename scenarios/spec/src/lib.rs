@@ -18,13 +18,13 @@ use broker_types::planted::Bug;
 use reports::RunReport;
 use scenarios_application::real_time::{Addresses, Service, serve};
 use scenarios_application::simulated::Application;
-use scenarios_application::simulated::brokers::SystemNodes;
 use scenarios_application::simulated::run;
-use scenarios_application::{Finished, Outside, Recording};
+use scenarios_application::{ExternalClients, Finished, Recording};
 use scenarios_file::{ClientKind, Scenario, Software};
 use scenarios_host::machine::Machine;
 use scenarios_runner::logs;
 use scenarios_runner::phases::{Options, Workloads, run_with};
+use scenarios_system::brokers::SystemNodes;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -155,7 +155,7 @@ impl RunSpec {
                     run_with(scenario, seed, options, software(), Arc::new(Workloads)).into()
                 }
                 Software::Described(system) => {
-                    SystemNodes::new(system, machine.clone()).run_scenario(scenario, seed, options)
+                    SystemNodes::new(system, machine.clone()).run_scenario(scenario, seed, options).into()
                 }
             },
             ClientSpec::Simulated(application) => run::run(application, scenario, seed, options, software(), &machine),
@@ -163,7 +163,7 @@ impl RunSpec {
                 serve(scenario, seed, options, software(), Service::clone(service), ready)?
             }
             ClientSpec::Recorded(recording) => {
-                let clients = Outside::replay(Recording::clone(recording), until);
+                let clients = ExternalClients::replay(Recording::clone(recording), until);
                 run_with(scenario, seed, options, software(), clients).into()
             }
         };

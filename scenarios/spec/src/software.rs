@@ -1,11 +1,11 @@
 //! Turns the choice of a broker into the software that the nodes run.
 
 use scenarios_apache::{Apache, ApacheNodes};
-use scenarios_application::simulated::brokers::SystemNodes;
 use scenarios_file::{Action, Scenario, Software};
 use scenarios_host::machine::Machine;
 use scenarios_runner::black_box;
 use scenarios_runner::cluster::{NodeSoftware, OwnBroker};
+use scenarios_system::brokers::SystemNodes;
 use std::fs::File;
 use std::sync::Arc;
 

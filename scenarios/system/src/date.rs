@@ -1,6 +1,5 @@
-//! The date at which a simulated application starts.
+//! The date at which simulated services start.
 
-use super::feed::Feed;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use time::OffsetDateTime;
@@ -17,11 +16,11 @@ const RANGE: std::ops::Range<i64> = 946_684_800_000..4_102_444_800_000;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Date {
     /// Since 1970.
-    pub(crate) millis: i64,
+    pub millis: i64,
 }
 
 /// Milliseconds since 1970, from a time of RFC 3339. Without a zone it is UTC, and without a time of day it is noon.
-pub(crate) fn parse_time(text: &str) -> Option<i64> {
+pub fn parse_time(text: &str) -> Option<i64> {
     // `date +%z` and Java's older formats leave the colon out of a zone.
     let text = match text.as_bytes() {
         [.., b'+' | b'-', a, b, c, d] if [a, b, c, d].iter().all(|byte| byte.is_ascii_digit()) => {
@@ -37,8 +36,8 @@ pub(crate) fn parse_time(text: &str) -> Option<i64> {
 
 impl Date {
     /// The date without `--date`. A sample of a real topic brings its own, or its records would seem to be from the future.
-    pub fn default_for(feed: Option<&Feed>) -> Self {
-        let newest = feed.and_then(Feed::newest_timestamp).filter(|millis| RANGE.contains(millis));
+    pub fn default_for(newest_timestamp: Option<i64>) -> Self {
+        let newest = newest_timestamp.filter(|millis| RANGE.contains(millis));
         Date::at(newest.unwrap_or(NEW_YEAR + DAY_MS / 2))
     }
 
@@ -46,7 +45,7 @@ impl Date {
         Date { millis: millis.max(millis - millis % DAY_MS + MARGIN_MS) }
     }
 
-    pub(crate) fn is_valid(self) -> bool {
+    pub fn is_valid(self) -> bool {
         RANGE.contains(&self.millis)
     }
 

@@ -1,4 +1,4 @@
-//! Gives the containers of an application their images.
+//! Gives the containers of a deployment their images.
 
 use crate::services::container::Container;
 use crate::services::member::Member;
@@ -18,7 +18,7 @@ impl Member {
     }
 
     /// The files of its container, if it has one. `shared` are files of this machine that each guest finds.
-    pub(crate) fn root(&self, machine: &Machine, shared: &[&str]) -> Result<Option<Arc<Root>>, String> {
+    pub fn root(&self, machine: &Machine, shared: &[&str]) -> Result<Option<Arc<Root>>, String> {
         let Some(container @ Container { resolved: Some(resolved), .. }) = &self.container else { return Ok(None) };
         let image = resolved.image.load().map_err(|error| format!("its image is no longer in the cache: {error}"))?;
         let base = self.folder.as_deref().unwrap_or(Path::new("/"));
@@ -64,7 +64,7 @@ pub fn resolve_images(members: &mut [Member], paths: &[String]) -> Result<(), St
 /// An engine fills a volume from the image of the first container that has files at its mount point. All containers
 /// with that volume see those files.
 fn fill_volumes(members: &mut [Member]) -> Result<(), String> {
-    let order = super::system::starting_order(members)?;
+    let order = crate::system_file::starting_order(members)?;
     let mut contents = LeanMap::new();
     for container in order.iter().filter_map(|index| members[*index].container.as_ref()) {
         let Some(resolved) = &container.resolved else { continue };

@@ -3,14 +3,18 @@
 //!
 //! That world has a fixed seed and no Kafka. So a campaign needs it only once, and another process gets the same disks again.
 
-use super::environment::{program, read_disk};
-use super::host_names::Directory;
-use super::instance::{Signals, files_of, on_machine};
-use super::{Application, Member, READY_TIME, Role, WARMING_UP, system};
-use crate::Exit;
-use crate::activity::refused_calls::Notices;
+use crate::date::Date;
+use crate::log::SharedLog;
+use crate::log::assertions::MAX_ASSERTION_BYTES;
+use crate::log::refused_calls::Notices;
+use crate::processes::environment::{FIRST_PORT, fill_disk, program, read_disk};
+use crate::processes::host_names::Directory;
+use crate::processes::process::{Signals, files_of, keep_end, on_machine};
 use crate::services::container::Container;
+use crate::services::member::{READY_TIME, WARMING_UP};
 use crate::services::mount::{Kind, Mount};
+use crate::system_file::starting_order;
+use crate::{Deployment, Exit, Member, Role};
 use broker_env::{Completion, Connection};
 use broker_types::lean::LeanMap;
 use bytes::Bytes;
@@ -40,19 +44,19 @@ const MAX_OUTPUT: usize = 64 << 10;
 
 /// The lists have an entry for each member.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Prepared {
-    pub(super) disks: Vec<DiskContent>,
-    pub(super) outputs: Vec<Vec<u8>>,
+struct Prepared {
+    disks: Vec<DiskContent>,
+    outputs: Vec<Vec<u8>>,
     /// What the programs have written as assertions, by member and open file.
-    pub(super) assertions: Vec<((usize, u32), Bytes)>,
+    assertions: Vec<((usize, u32), Bytes)>,
     /// The real files that they have read.
-    pub(super) files: Vec<OsString>,
-    pub(super) seen: scenarios_host::machine::Files,
-    pub(super) has_forced_switch: bool,
+    files: Vec<OsString>,
+    seen: scenarios_host::machine::Files,
+    has_forced_switch: bool,
     /// The port on which each container has listened once it was initialized.
     ports: Vec<(usize, u16)>,
     /// The index of a member whose setup has failed, and how.
-    pub(super) failure: Option<(usize, String)>,
+    failure: Option<(usize, String)>,
 }
 
 /// What this process has read last.
@@ -60,7 +64,7 @@ static LOADED: Mutex<Option<(PathBuf, Arc<Prepared>)>> = Mutex::new(None);
 
 impl Prepared {
     #[allow(clippy::disallowed_methods, reason = "the file never changes")]
-    pub(super) fn load(path: &Path) -> io::Result<Arc<Prepared>> {
+    fn load(path: &Path) -> io::Result<Arc<Prepared>> {
         let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, prepared)) = loaded.as_ref().filter(|(known, _)| known == path) {
             return Ok(prepared.clone());
@@ -79,22 +83,21 @@ fn initializes_itself(member: &Member) -> bool {
     member.role == Role::Service && member.container.as_ref().is_some_and(has_data)
 }
 
-impl Application {
-    /// Runs the setups, if there are any. One that fails makes each run inconclusive.
+impl Deployment {
+    /// Runs the setups, if there are any, shortly before `date`. One that fails makes each run inconclusive.
     ///
     /// # Errors
     /// The result could not be kept.
-    pub fn set_up(&mut self, machine: &scenarios_host::machine::Machine) -> io::Result<()> {
+    pub fn set_up(&mut self, machine: &scenarios_host::machine::Machine, date: Date) -> io::Result<()> {
         let has_setup = |member: &Member| member.setup.is_some() || initializes_itself(member);
         if !self.members.iter().any(has_setup) {
             return Ok(());
         }
-        let (mut config, application) =
-            (sim::Config::default(), Application { machine: machine.fork(), ..self.clone() });
+        let (mut config, deployment) = (sim::Config::default(), Deployment { machine: machine.fork(), ..self.clone() });
         let longest = self.members.iter().map(|member| STOP_TIME + SETUP_TIME * u32::from(has_setup(member)));
-        config.clock.start.0 = self.options.date.of_setup(longest.sum());
+        config.clock.start.0 = date.of_setup(longest.sum());
         (config.poll_limit, config.time_limit) = (None, None);
-        let outcome = sim::run(SEED, config, |world| Arc::new(Site::new(world, application)).run());
+        let outcome = sim::run(SEED, config, |world| Arc::new(Site::new(world, deployment)).run());
         let prepared = outcome.finished().ok_or_else(|| io::Error::other("its simulation has stopped"))?;
         for (index, port) in &prepared.ports {
             self.members[*index].port = Some(*port);
@@ -105,6 +108,36 @@ impl Application {
         file.write_all(&postcard::to_allocvec(&prepared).map_err(io::Error::other)?)?;
         self.prepared = Some(format!("/proc/{}/fd/{}", std::process::id(), file.into_raw_fd()).into());
         Ok(())
+    }
+
+    /// Gives the `hosts` of a run what the setups have left. Returns the index of a member whose setup has failed, and
+    /// how it has failed.
+    ///
+    /// # Errors
+    /// The result of the setups cannot be read.
+    pub fn restore_setup(
+        &self,
+        world: &World,
+        hosts: &[HostId],
+        log: &SharedLog,
+    ) -> io::Result<Option<(usize, String)>> {
+        let Some(path) = &self.prepared else { return Ok(None) };
+        let prepared = Prepared::load(path)?;
+        self.machine.include(&prepared.seen);
+
+        let start = checker::SimTime(0);
+        log.with(|log| {
+            prepared.assertions.iter().for_each(|(writer, bytes)| log.assertions.write(*writer, start, bytes));
+            for (index, host) in hosts.iter().enumerate() {
+                fill_disk(world, *host, &prepared.disks[index]);
+                log.output.write(index, start, &prepared.outputs[index]);
+                log.output.end_line(index);
+                log.assertions.close(index, start);
+            }
+            log.notices.files.extend(prepared.files.iter().map(Into::into));
+            log.notices.has_forced_switch = prepared.has_forced_switch;
+        });
+        Ok(prepared.failure.clone())
     }
 }
 
@@ -128,17 +161,17 @@ struct State {
 struct Site {
     world: World,
     hosts: Vec<HostId>,
-    application: Application,
+    deployment: Deployment,
     directory: Directory,
     state: Mutex<State>,
 }
 
 impl Site {
-    fn new(world: World, application: Application) -> Self {
+    fn new(world: World, deployment: Deployment) -> Self {
         let add = |member: &Member| world.add_node(&member.name, Arc::new(|_, _| Box::pin(std::future::pending())));
-        let hosts: Vec<HostId> = application.members.iter().map(add).collect();
-        let directory = Directory::new(&application.members, hosts.iter().map(|host| world.ip(*host)).collect());
-        Site { world, hosts, application, directory, state: Mutex::default() }
+        let hosts: Vec<HostId> = deployment.members.iter().map(add).collect();
+        let directory = Directory::new(&deployment.members, hosts.iter().map(|host| world.ip(*host)).collect());
+        Site { world, hosts, deployment, directory, state: Mutex::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -147,9 +180,9 @@ impl Site {
 
     async fn run(self: Arc<Self>) -> Prepared {
         self.state().result.outputs.resize(self.hosts.len(), Vec::new());
-        let order = system::starting_order(&self.application.members).unwrap_or_default();
+        let order = starting_order(&self.deployment.members).unwrap_or_default();
         for &index in &order {
-            if initializes_itself(&self.application.members[index]) && !self.initialize(index).await {
+            if initializes_itself(&self.deployment.members[index]) && !self.initialize(index).await {
                 continue;
             }
             if let Err(how) = self.set_up(index).await {
@@ -160,7 +193,7 @@ impl Site {
         }
 
         for &index in order.iter().rev() {
-            let signal = self.application.members[index].stop_signal();
+            let signal = self.deployment.members[index].stop_signal();
             self.state().running.get(&index).into_iter().for_each(|signals| signals.send(signal));
             self.end_of(index, STOP_TIME).await;
             self.world.crash(self.hosts[index]);
@@ -171,7 +204,7 @@ impl Site {
             disks,
             files: notices.files.into_iter().map(Into::into).collect(),
             has_forced_switch: notices.has_forced_switch,
-            seen: self.application.machine.files(),
+            seen: self.deployment.machine.files(),
             ..result
         }
     }
@@ -179,7 +212,7 @@ impl Site {
     /// Starts a container, and returns whether it has become ready. If not, nothing of it is kept, and each run starts
     /// it anew.
     async fn initialize(self: &Arc<Self>, index: usize) -> bool {
-        let member = &self.application.members[index];
+        let member = &self.deployment.members[index];
         // Servers such as MySQL also open a higher port, which is less known.
         let port = || self.directory.listeners().iter().find(|(host, _)| *host == index).map(|(_, port)| *port);
         let has_failed = || {
@@ -208,7 +241,7 @@ impl Site {
     }
 
     async fn set_up(self: &Arc<Self>, index: usize) -> Result<(), String> {
-        let Some(command) = &self.application.members[index].setup else { return Ok(()) };
+        let Some(command) = &self.deployment.members[index].setup else { return Ok(()) };
         self.state().notices.progressed();
         self.start(index, command);
         let how = match self.end_of(index, SETUP_TIME).await {
@@ -232,7 +265,7 @@ impl Site {
     }
 
     fn start(self: &Arc<Self>, index: usize, command: &[String]) {
-        let mut program = program(&self.application, (&self.directory, index), &[super::FIRST_PORT], None);
+        let mut program = program(&self.deployment, (&self.directory, index), &[FIRST_PORT], None);
         program.command = command.iter().map(Into::into).collect();
         self.world.start(self.hosts[index]);
 
@@ -240,7 +273,7 @@ impl Site {
             self.world.env(self.hosts[index]).expect("just started"),
             self.state().running.entry(index).or_default().clone(),
         );
-        let root = self.application.members[index].root(&self.application.machine, &[]).expect("its image is loaded");
+        let root = self.deployment.members[index].root(&self.deployment.machine, &[]).expect("its image is loaded");
         let mut process = Process { site: self.clone(), index, root, signals };
         let task = async move {
             let end = sim_guest::run(env, &program, &mut process).await;
@@ -265,14 +298,14 @@ impl sim_guest::Host for Process {
         let (site, host, (client, completion)) =
             (self.site.clone(), self.site.hosts[self.index], Completion::pending());
         let (server, port) = site.directory.route(self.index, to).filter(|to| site.state().done.contains(&to.0))?;
-        let member = &site.application.members[server];
+        let member = &site.deployment.members[server];
         // Other services of a Compose file may need Kafka, and must not have run before.
         if member.container.as_ref().is_some_and(|container| container.is_of_compose) && !initializes_itself(member) {
             return None;
         }
         let env = site.world.env(host)?;
         if !site.state().running.contains_key(&server) {
-            site.start(server, &site.application.members[server].command);
+            site.start(server, &site.deployment.members[server].command);
         }
 
         let task = async move {
@@ -281,7 +314,7 @@ impl sim_guest::Host for Process {
                 site.world.wait_for(site.world.now() + READY_TIME, POLL, listens).await;
                 site.world.sleep(WARMING_UP).await;
             }
-            client.complete(env.network().connect(&site.application.members[server].name, port).await);
+            client.complete(env.network().connect(&site.deployment.members[server].name, port).await);
         };
         self.site.world.spawn_on(host, "connect", Box::pin(task));
         Some(completion)
@@ -295,21 +328,21 @@ impl sim_guest::Host for Process {
     /// The errors of a first start, such as those of a health check that came too early, must not seem to explain a
     /// run.
     fn output(&mut self, bytes: &[u8]) {
-        if !initializes_itself(&self.site.application.members[self.index]) {
-            super::instance::keep_end(&mut self.site.state().result.outputs[self.index], bytes, MAX_OUTPUT);
+        if !initializes_itself(&self.site.deployment.members[self.index]) {
+            keep_end(&mut self.site.state().result.outputs[self.index], bytes, MAX_OUTPUT);
         }
     }
 
     fn note(&mut self, writer: u32, bytes: &[u8]) {
         let mut state = self.site.state();
-        if state.assertion_bytes <= crate::MAX_ASSERTION_BYTES {
+        if state.assertion_bytes <= MAX_ASSERTION_BYTES {
             state.assertion_bytes += bytes.len();
             state.result.assertions.push(((self.index, writer), Bytes::copy_from_slice(bytes)));
         }
     }
 
     fn real_files(&mut self) -> Arc<dyn sim_guest::RealFiles> {
-        files_of(self.root.as_ref(), &self.site.application.machine)
+        files_of(self.root.as_ref(), &self.site.deployment.machine)
     }
 
     fn shared_volumes(&mut self) -> SharedVolumes {
@@ -317,7 +350,7 @@ impl sim_guest::Host for Process {
     }
 
     fn container(&mut self) -> Option<sim_guest::Container> {
-        Some(self.site.application.members[self.index].container.as_ref()?.start(false))
+        Some(self.site.deployment.members[self.index].container.as_ref()?.start(false))
     }
 
     fn health_checked(&mut self, end: Option<End>, _: &[u8]) {

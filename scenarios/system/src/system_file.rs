@@ -70,7 +70,7 @@ pub fn read_system(path: &Path) -> Result<System, String> {
 }
 
 /// Reads a system whose services are the brokers and their dependencies. `K` has the keys of `[kafka]`.
-pub(super) fn read_brokers<K: serde::de::DeserializeOwned + Default>(path: &Path) -> Result<(System, K), String> {
+pub(crate) fn read_brokers<K: serde::de::DeserializeOwned + Default>(path: &Path) -> Result<(System, K), String> {
     // The simulation has no brokers of its own then.
     let reserved = Vec::from_iter(RESERVED.into_iter().filter(|name| !["broker", "controller"].contains(name)));
     read(path, |text| parse_with(text, &reserved).map(|(system, keys)| (system, Option::unwrap_or_default(keys))))
@@ -154,7 +154,7 @@ fn flag(key: String, value: Value) -> Result<(String, Vec<String>), String> {
     Ok((key, values))
 }
 
-pub(super) fn host_and_port(text: &str) -> Result<(String, u16), &'static str> {
+pub(crate) fn host_and_port(text: &str) -> Result<(String, u16), &'static str> {
     const SHAPE: &str = "expected one host and its port, without a protocol: \"kafka:29092\"";
     let (host, port) = text.trim().split_once(':').ok_or(SHAPE)?;
     let (host, port) = (host.to_ascii_lowercase(), port.parse::<NonZeroU16>().or(Err(SHAPE))?.get());
@@ -169,7 +169,7 @@ pub(super) fn host_and_port(text: &str) -> Result<(String, u16), &'static str> {
 /// The host and the port of a broker.
 fn address(text: &str, members: &[Member]) -> Result<(String, u16), String> {
     let (host, port) = host_and_port(text)?;
-    let is_loopback = super::host_names::fixed_address(&host).is_some_and(|address| address.is_loopback());
+    let is_loopback = crate::processes::host_names::fixed_address(&host).is_some_and(|address| address.is_loopback());
     let has_it =
         |member: &&Member| member.name == host || member.is_called(&host) || is_loopback && member.port == Some(port);
     match members.iter().find(has_it) {
@@ -203,7 +203,7 @@ impl Service {
             command: command.clone().unwrap_or_default(),
             container: container.map(|container| Container {
                 command,
-                mounts: vec![Mount::new(super::environment::DATA, Kind::volume(None, true))],
+                mounts: vec![Mount::new(crate::processes::environment::DATA, Kind::volume(None, true))],
                 ..container
             }),
             published: Vec::from_iter(self.port.filter(is_unique).map(|port| (port.get(), port.get()))),
@@ -231,7 +231,7 @@ fn check_name(name: &str, reserved: &[&str]) -> Result<(), String> {
 }
 
 /// A name for the host of a service of a Compose file, which allows more names than we do.
-pub(super) fn host_name(service: &str) -> String {
+pub(crate) fn host_name(service: &str) -> String {
     let plain = |char: char| if char.is_ascii_alphanumeric() || char == '_' { char.to_ascii_lowercase() } else { '-' };
     let name: String = service.chars().map(plain).collect();
     if check_name(&name, &RESERVED).is_ok() { name } else { format!("service-{name:.32}") }
@@ -260,7 +260,7 @@ fn variables(given: Option<&Value>) -> Result<Vec<(String, String)>, String> {
         given.map(|value| value.as_table().ok_or("`environment` must be a table: { PGHOST = \"db\" }")).transpose()?;
     let variable = |(name, value): (&String, &Value)| match value {
         _ if name.is_empty() || name.contains(['=', '\0']) => Err("`environment` has an invalid name".to_owned()),
-        _ if super::environment::is_ours(name) => {
+        _ if crate::processes::environment::is_ours(name) => {
             Err(format!("trial sets {name} itself; remove it from `environment`"))
         }
         Value::String(text) if !text.contains('\0') => Ok((name.clone(), text.clone())),
@@ -274,7 +274,7 @@ fn variables(given: Option<&Value>) -> Result<Vec<(String, String)>, String> {
 ///
 /// # Errors
 /// The end of a sentence that names a circle.
-pub(super) fn starting_order(members: &[Member]) -> Result<Vec<usize>, String> {
+pub(crate) fn starting_order(members: &[Member]) -> Result<Vec<usize>, String> {
     let (mut order, mut left) = (Vec::new(), LeanSet::from_iter(0..members.len()));
     while let Some(first) = left.first() {
         let mut path = vec![*first];

@@ -6,8 +6,9 @@ mod samples;
 
 use samples::{assert_kept, json, unpacked, unpacked_with};
 use scenarios_application::Recording;
-use scenarios_application::simulated::{CommandOptions, read_system};
+use scenarios_application::simulated::CommandOptions;
 use scenarios_file::{Allowed, ClientKind, DiskModel, Preset};
+use scenarios_system::system_file::read_system;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -36,13 +36,14 @@ const TRIAL_MAY_IMPORT: &[(&str, &[&str])] = &[
     ("scenarios-runner", &["program", "file"]),
     ("scenarios-agent", &["program"]),
     ("scenarios-apache", &["program", "host", "agent", "file", "runner"]),
-    ("scenarios-application", &["program", "host", "agent", "file", "runner"]),
+    ("scenarios-system", &["program", "host", "file", "runner"]),
+    ("scenarios-application", &["program", "host", "agent", "file", "runner", "system"]),
     ("scenarios-playground", &["file", "runner"]),
-    ("scenarios-spec", &["program", "host", "file", "runner", "apache", "application"]),
-    ("scenarios-campaign", &["program", "host", "agent", "file", "runner", "apache", "application", "spec"]),
+    ("scenarios-spec", &["program", "host", "file", "runner", "apache", "system", "application"]),
+    ("scenarios-campaign", &["program", "host", "agent", "file", "runner", "apache", "system", "application", "spec"]),
     (
         "scenarios-cli",
-        &["program", "host", "file", "runner", "apache", "application", "playground", "spec", "campaign"],
+        &["program", "host", "file", "runner", "apache", "system", "application", "playground", "spec", "campaign"],
     ),
     ("scenarios", &["program", "file", "runner", "spec", "campaign", "cli"]),
 ];

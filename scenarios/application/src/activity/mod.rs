@@ -1,27 +1,21 @@
 //! What outside clients did.
 
-pub(crate) mod assertions;
 pub(crate) mod client_settings;
-pub(crate) mod error_lines;
-pub(crate) mod frequent_timers;
-mod lenient_json;
-pub(crate) mod printed_output;
 pub(crate) mod progress;
-pub(crate) mod refused_calls;
 mod removed_api_versions;
 pub(crate) mod work_profile;
 
-use super::{Exit, Input, Stop};
+use super::{Input, Stop};
 use crate::input::first_offsets::FirstOffsets;
 use crate::input::sightings::{Fate, Sightings};
-use broker_types::lean::{LeanMap, LeanSet};
+use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
 use checker::SimTime;
 use client_settings::Habits;
-use printed_output::Printing;
 use progress::{Backlog, LastStart};
-use refused_calls::Notices;
 use reports::text::{counted, list};
+use scenarios_system::Exit;
+use scenarios_system::log::ProcessLog;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,9 +76,8 @@ pub(crate) struct Activity {
     /// The failures after which an instance was started again.
     pub(super) survived: Vec<(SimTime, usize, Exit)>,
     pub(super) has_connected: bool,
-    /// Only guests have these.
-    pub(crate) notices: Notices,
-    pub(crate) output: Printing,
+    /// In real time, it has only the assertions.
+    pub(crate) processes: ProcessLog,
     /// The number of requests by client id.
     pub(super) clients: LeanMap<Arc<str>, u64>,
     pub(crate) requests: BTreeMap<ApiKey, u64>,
@@ -100,7 +93,6 @@ pub(crate) struct Activity {
     pub(crate) topics: Vec<String>,
     pub(super) habits: Habits,
     pub(super) old_versions: removed_api_versions::OldVersions,
-    pub(super) wakeups: frequent_timers::Wakeups,
     pub(crate) profile: Profile,
     pub(super) first_offsets: FirstOffsets,
     /// At the end of the run.
@@ -122,14 +114,8 @@ pub(crate) struct Activity {
     pub(super) check: Option<Outcome>,
     /// Its try after the last start.
     pub(super) last_check: Option<Outcome>,
-    pub(super) assertions: assertions::Assertions,
-    /// The number of messages between services, in all, and by the hosts of client and server.
-    pub(super) messages: u64,
-    pub(crate) conversations: LeanMap<(usize, usize), [u64; 2]>,
-    /// Those at the last progress. Later ones are mostly polls that find nothing.
+    /// The messages between services up to the last progress. Later ones are mostly polls that find nothing.
     pub(crate) busy_conversations: LeanMap<(usize, usize), [u64; 2]>,
-    /// The clients and servers of plain HTTP.
-    pub(crate) http_conversations: LeanSet<(usize, usize)>,
     pub(crate) are_services_up: bool,
     /// For each input, whether it counts as accepted.
     pub(crate) accepted: Vec<bool>,
@@ -142,16 +128,21 @@ pub(crate) struct Activity {
     pub(crate) endpoints: Sightings,
     /// What became of the input, or why that is unknown. `None` if the run has not come so far.
     pub(crate) fate: Option<Result<Fate, String>>,
-    pub(crate) events: Vec<reports::guests::ServiceEvent>,
     pub(crate) results: crate::input::last_values::Results,
+}
+
+impl AsMut<ProcessLog> for Activity {
+    fn as_mut(&mut self) -> &mut ProcessLog {
+        &mut self.processes
+    }
 }
 
 impl Activity {
     /// The application has written or committed something.
     pub(super) fn progressed(&mut self) {
-        self.notices.progressed();
+        self.processes.notices.progressed();
         self.old_versions.progressed();
-        self.busy_conversations.clone_from(&self.conversations);
+        self.busy_conversations.clone_from(&self.processes.conversations);
     }
 
     /// Whether the check has passed only after the last start.

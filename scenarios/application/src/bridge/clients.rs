@@ -1,8 +1,7 @@
 //! Guests and programs in real time as the clients of a run.
 
 use super::{sender, traffic};
-use crate::simulated::Role;
-use crate::{MAX_TIME_LIMIT, Outside, writer};
+use crate::{ExternalClients, MAX_TIME_LIMIT, writer};
 use broker_env::Task;
 use broker_types::WallTime;
 use futures_util::future::{Either, LocalBoxFuture, select};
@@ -12,10 +11,11 @@ use scenarios_runner::faults::nemesis::Schedule;
 use scenarios_runner::history::START;
 use scenarios_runner::phases::{Clients, Judged, Seen, Setup};
 use scenarios_runner::workloads::Scene;
+use scenarios_system::Role;
 use sim::{HostId, World};
 use std::sync::Arc;
 
-impl Clients for Outside {
+impl Clients for ExternalClients {
     fn follow_scenario(&self) -> bool {
         false
     }
@@ -70,11 +70,11 @@ impl Clients for Outside {
 }
 
 /// Adds the host of all outside clients, without starting it.
-fn add_outside_host(world: &World, scene: &Scene, outside: Arc<Outside>) -> HostId {
+fn add_outside_host(world: &World, scene: &Scene, clients: Arc<ExternalClients>) -> HostId {
     let host = world.add_node("application", Arc::new(|_, _| Box::pin(async {})));
     let (own, scene) = (world.clone(), scene.clone());
     let boot = move |env, _| -> Task {
-        let bridge = super::run(own.clone(), (host, env), scene.clone(), outside.clone());
+        let bridge = super::run(own.clone(), (host, env), scene.clone(), clients.clone());
         let scene = scene.clone();
         Box::pin(async move {
             bridge.await;

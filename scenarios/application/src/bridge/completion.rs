@@ -4,22 +4,22 @@ use super::{Bridge, is_refusal};
 use crate::activity::Standstill;
 use crate::activity::progress::{Completion, Input, LastStart, Observation, Output, Overdue, Rules, Work};
 use crate::simulated::CommandOptions;
-use crate::{Outside, Stop};
+use crate::{ExternalClients, Stop};
 use broker_types::MonoTime;
 use reports::guests::ServiceEvent;
 use scenarios_runner::history::wire::News;
 use std::time::Duration;
 
 /// Returns `None` if nothing shows how far the application is. It then has to end by itself.
-pub(super) fn machine(outside: &Outside) -> Option<Completion> {
-    let goal = &outside.plan.goal;
-    let time_limit = outside.application.as_ref().map(|application| application.options.time_limit);
+pub(super) fn machine(clients: &ExternalClients) -> Option<Completion> {
+    let goal = &clients.plan.goal;
+    let time_limit = clients.application.as_ref().map(|application| application.options.time_limit);
     let rules = Rules {
-        is_simulated: outside.application.is_some(),
-        has_command: outside.plan.has_command,
+        is_simulated: clients.application.is_some(),
+        has_command: clients.plan.has_command,
         expects_copies: goal.copies().is_some(),
         has_check: goal.has_check,
-        is_system: outside.is_system(),
+        is_system: clients.is_system(),
         quiet_time: goal.quiet_time,
         extra_time: time_limit.unwrap_or_default().saturating_sub(CommandOptions::TIME_LIMIT),
     };
@@ -32,7 +32,7 @@ impl Bridge {
         let judges_only_copies = self.completion.as_ref()?.rules().judges_only_copies();
         let now = self.around.world.now();
         let shared = &self.around.scene.shared;
-        let mut activity = self.around.outside.activity();
+        let mut activity = self.around.clients.activity();
 
         activity.moved_records.drain(..).for_each(|[from, to]| self.backlog.move_record(from, to));
         let steps = self.backlog.steps;
@@ -91,12 +91,12 @@ impl Bridge {
     }
 
     fn record_standstill(&self, time: Duration) {
-        let mut activity = self.around.outside.activity();
+        let mut activity = self.around.clients.activity();
         let [positions, added] =
             self.around.scene.shared.view(|view| [self.backlog.describe(view), self.backlog.describe_added(view)]);
         let longest_stall = self.completion.as_ref().and_then(Completion::longest_stall);
         let lines = [positions, activity.habits.last_request(), activity.habits.missing_offsets()];
-        activity.output.note_signal();
+        activity.processes.output.note_signal();
         activity.standstill =
             Some(Standstill { time, longest_stall, added, lines: lines.into_iter().flatten().collect() });
     }
@@ -106,16 +106,16 @@ impl Bridge {
 
         let at = Duration::from_nanos(self.around.scene.now().0);
         self.around.scene.shared.facts(|facts| facts.last_restart = Some(at));
-        let mut activity = self.around.outside.activity();
+        let mut activity = self.around.clients.activity();
         let text = "trial restarts the application to check for redelivery".to_owned();
-        activity.events.push(ServiceEvent { at, text, is_routine: false });
-        activity.notices.is_in_last_start = true;
+        activity.processes.events.push(ServiceEvent { at, text, is_routine: false });
+        activity.processes.notices.is_in_last_start = true;
         activity.last_start = Some(LastStart { at, overdue, ..LastStart::default() });
     }
 
     fn start_clients(&mut self) {
         self.backlog.begin_last_start();
-        if let Some(start) = &mut self.around.outside.activity().last_start {
+        if let Some(start) = &mut self.around.clients.activity().last_start {
             start.copied = self.backlog.copied;
             start.steps = self.backlog.steps;
         }

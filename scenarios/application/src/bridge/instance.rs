@@ -1,10 +1,11 @@
 //! Decides when one instance of the command starts, stands still and ends. The event loop or a guest has its process.
 
-use crate::simulated::{Member, Role, WARMING_UP};
-use crate::{Activity, ClientSetup, Ending, Exit, Order, Output, Stop};
+use crate::{Activity, ClientSetup, Ending, Order, Output, Stop};
 use scenarios_file::LONGEST_SKIP;
 use scenarios_runner::cluster::mailbox::{BridgeMailbox, GRACE, Interference, OutsideFault};
 use scenarios_runner::history::moment;
+use scenarios_system::services::member::WARMING_UP;
+use scenarios_system::{Exit, Member, Role};
 use sim::SimTime;
 use std::time::Duration;
 

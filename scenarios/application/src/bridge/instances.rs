@@ -1,9 +1,9 @@
 //! All instances of a command, or of the services of a system. Under `trial serve` there is one.
 
 use super::instance::Command;
-use crate::simulated::{Member, Role};
-use crate::{Activity, ClientSetup, Ending, Exit, Output, Stop};
+use crate::{Activity, ClientSetup, Ending, Output, Stop};
 use scenarios_runner::cluster::mailbox::{BridgeMailbox, OutsideFault};
+use scenarios_system::{Exit, Member, Role};
 use sim::SimTime;
 use std::time::Duration;
 

@@ -13,7 +13,7 @@ mod sender;
 mod simulated;
 mod traffic;
 
-use super::{Exchange, Exit, Grant, Input, MAX_TIME_LIMIT, Output, Outside, Source, Stop};
+use super::{Exchange, ExternalClients, Grant, Input, MAX_TIME_LIMIT, Output, Source, Stop};
 use crate::activity::progress::{self, Backlog, Completion};
 use crate::connection::link::{Link, Surroundings};
 use crate::input::first_offsets::FirstOffsets;
@@ -28,6 +28,7 @@ use scenarios_runner::cluster::mailbox::{Interference, OutsideFault};
 use scenarios_runner::history::moment;
 use scenarios_runner::history::wire::News;
 use scenarios_runner::workloads::Scene;
+use scenarios_system::Exit;
 use sim::{HostId, SimTime, World};
 use std::sync::Arc;
 use std::task::{Context, Waker};
@@ -69,22 +70,22 @@ struct Bridge {
 }
 
 /// The process of the outside clients' host. It returns when they are done.
-pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, outside: Arc<Outside>) {
-    let mut source = outside.take_source();
-    if source.is_none() && outside.application.is_none() {
+pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, clients: Arc<ExternalClients>) {
+    let mut source = clients.take_source();
+    if source.is_none() && clients.application.is_none() {
         return;
     }
     let start = world.now();
-    outside.activity().has_workloads = scene.shared.mailbox(|mailbox| !mailbox.scenario.workloads.is_empty());
-    outside.activity().changes_values = outside.plan.goal.changes_values;
-    let (commands, goal) = (Commands::new(outside.members(), &outside.plan, start), &outside.plan.goal);
-    let completion = completion::machine(&outside);
+    clients.activity().has_workloads = scene.shared.mailbox(|mailbox| !mailbox.scenario.workloads.is_empty());
+    clients.activity().changes_values = clients.plan.goal.changes_values;
+    let (commands, goal) = (Commands::new(clients.members(), &clients.plan, start), &clients.plan.goal);
+    let completion = completion::machine(&clients);
     if completion.is_some() {
-        outside.activity().first_offsets = scene.shared.view(|view| FirstOffsets::new(goal, view, commands.count()));
+        clients.activity().first_offsets = scene.shared.view(|view| FirstOffsets::new(goal, view, commands.count()));
     }
     let backlog = goal.feed.as_ref().map(|feed| {
-        let feed = feed.padded(&outside.activity().padding);
-        scene.shared.view(|view| Backlog::new(&feed, view, goal.copies().is_some(), outside.is_system()))
+        let feed = feed.padded(&clients.activity().padding);
+        scene.shared.view(|view| Backlog::new(&feed, view, goal.copies().is_some(), clients.is_system()))
     });
     let mut bridge = Bridge {
         picture: Picture::default(),
@@ -93,7 +94,7 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, o
         backlog: backlog.unwrap_or_default(),
         completion,
         tick: 0,
-        around: Surroundings { world, host, env, scene, outside: outside.clone() },
+        around: Surroundings { world, host, env, scene, clients: clients.clone() },
         links: LeanMap::new(),
         is_connected: false,
         outputs: vec![Output::Ready],
@@ -103,14 +104,14 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, o
         has_skipped: false,
         is_idle: false,
     };
-    if let Some(application) = &outside.application {
+    if let Some(application) = &clients.application {
         simulated::run(&mut bridge, application).await;
     } else if let Some(source) = &mut source {
         bridge.run_ticks(source, start).await;
     }
     std::mem::take(&mut bridge.links).into_values().for_each(|link| link.close(&bridge.around));
 
-    let (mut activity, scene) = (outside.activity(), &bridge.around.scene);
+    let (mut activity, scene) = (clients.activity(), &bridge.around.scene);
     activity.backlog = bridge.backlog;
     bridge.commands.finish(&mut activity);
     activity.profile.groups_without_commits = scene.shared.view(|view| activity.first_offsets.finish(view));
@@ -128,7 +129,7 @@ impl Bridge {
                 over_since = Some(tick);
             }
             // Only the connections of a command close by themselves.
-            let is_drained = self.links.is_empty() || !self.around.outside.plan.has_command;
+            let is_drained = self.links.is_empty() || !self.around.clients.plan.has_command;
             let has_lingered = |since: u64| Duration::from_millis(tick - since) >= LINGER;
             if is_cut_off || over_since.is_some_and(|since| is_drained || has_lingered(since)) {
                 break;
@@ -161,14 +162,14 @@ impl Bridge {
                 _ => 0,
             };
             self.recorded_bytes += INPUT_BYTES + bytes as u64;
-            self.around.outside.activity().inputs.push((tick, input.clone()));
+            self.around.clients.activity().inputs.push((tick, input.clone()));
             self.apply(input);
         }
         if has_inputs {
             self.advance_links(cx);
         }
         self.note_connections();
-        self.around.outside.activity().last_tick = tick;
+        self.around.clients.activity().last_tick = tick;
         if let Some(why) = self.reason_to_stop(tick, !self.commands.work()) {
             self.stop(why);
         }
@@ -196,7 +197,7 @@ impl Bridge {
 
     fn stop(&mut self, why: Stop) {
         self.step(progress::Input::RunEnds);
-        self.around.outside.activity().notices.is_over = true;
+        self.around.clients.activity().processes.notices.is_over = true;
         self.check.cancel(&mut self.outputs);
         self.commands.stop(why, &mut self.outputs);
     }
@@ -208,8 +209,8 @@ impl Bridge {
         let scene = &self.around.scene;
         scene.recorder.wire(|wire| wire.process_ended(index, scene.now()));
 
-        let (now, mut activity) = (self.around.world.now(), self.around.outside.activity());
-        activity.assertions.close(index, moment(now));
+        let (now, mut activity) = (self.around.world.now(), self.around.clients.activity());
+        activity.processes.assertions.close(index, moment(now));
         if index == self.commands.count() {
             let may_restart =
                 self.completion.as_ref().is_some_and(Completion::can_start_again) && self.commands.have_clients();
@@ -266,14 +267,14 @@ impl Bridge {
         // The account of the cluster's faults can lag by this much.
         const LAG: Duration = Duration::from_millis(250);
 
-        let Surroundings { scene, outside, .. } = &self.around;
+        let Surroundings { scene, clients, .. } = &self.around;
         let lag = scene.shared.mailbox(|mailbox| match () {
             () if mailbox.faults.iter().any(|fault| fault.hits > 0) => Some(Duration::ZERO),
             () => (!mailbox.account.is_empty()).then_some(LAG),
         });
         if let Some(lag) = lag {
             let until = checker::SimTime(scene.now().0.saturating_sub(lag.as_nanos() as u64));
-            outside.activity().output.calm_until.get_or_insert(until);
+            clients.activity().processes.output.calm_until.get_or_insert(until);
         }
     }
 
@@ -316,7 +317,7 @@ impl Bridge {
         match input {
             Input::Open(id, broker) => {
                 shared.mailbox(|mailbox| *mailbox.first_contact.get_or_insert(now));
-                self.around.outside.activity().has_connected = true;
+                self.around.clients.activity().has_connected = true;
                 self.links.insert(id, Link::open(&self.around, id, broker));
             }
             Input::Frame(id, frame) => self.receive(id, frame),
@@ -325,10 +326,12 @@ impl Bridge {
             Input::Exited(exit) => self.exited(0, exit),
             Input::Stop(why) => self.stop(why),
             Input::Checked(exit, output) => {
-                self.around.outside.activity().check_output = output.into();
+                self.around.clients.activity().check_output = output.into();
                 self.exited(self.commands.count(), exit);
             }
-            Input::Asserted(lines) => self.around.outside.activity().assertions.write((0, 0), moment(now), &lines),
+            Input::Asserted(lines) => {
+                self.around.clients.activity().processes.assertions.write((0, 0), moment(now), &lines);
+            }
         }
     }
 
@@ -343,15 +346,15 @@ impl Bridge {
     fn reason_to_stop(&mut self, tick: u64, is_hindered: bool) -> Option<Stop> {
         self.tick = tick;
         self.is_idle = false;
-        let Surroundings { scene, outside, .. } = &self.around;
+        let Surroundings { scene, clients, .. } = &self.around;
         let (news, history_bytes) = scene.recorder.wire(|wire| (wire.take_news(), wire.bytes()))?;
         let news = state::publish(scene, news);
         // Our own input can arrive while the application does nothing.
         let has_written = news.iter().any(|news| matches!(news, News::Written { instance: Some(_), .. }));
         if has_written {
-            outside.activity().progressed();
+            clients.activity().progressed();
         }
-        if self.recorded_bytes + history_bytes > outside.plan.max_bytes {
+        if self.recorded_bytes + history_bytes > clients.plan.max_bytes {
             // What comes from now on would only take more.
             self.links.values_mut().for_each(Link::hang_up);
             return Some(Stop::SizeLimit);
@@ -373,11 +376,11 @@ impl Bridge {
         }
 
         let has_caught_up = stop == Some(Stop::CaughtUp);
-        let Surroundings { scene, outside, world, .. } = &self.around;
-        if !outside.plan.goal.has_check {
-            return (has_caught_up && outside.plan.has_command).then_some(Stop::CaughtUp);
+        let Surroundings { scene, clients, world, .. } = &self.around;
+        if !clients.plan.goal.has_check {
+            return (has_caught_up && clients.plan.has_command).then_some(Stop::CaughtUp);
         }
-        let (is_done, mut activity) = (has_caught_up || self.commands.ending().is_some(), outside.activity());
+        let (is_done, mut activity) = (has_caught_up || self.commands.ending().is_some(), clients.activity());
         if is_done && activity.unfed > 0 {
             self.check.cancel(&mut self.outputs);
         }
@@ -389,11 +392,11 @@ impl Bridge {
 
     /// `has_records`: the application has just written records, or has not finished those that it has.
     fn note_work(&self, has_records: bool) {
-        let activity = &mut *self.around.outside.activity();
-        let has_requests = activity.is_feeding && self.around.outside.plan.goal.requests.is_some();
+        let activity = &mut *self.around.clients.activity();
+        let has_requests = activity.is_feeding && self.around.clients.plan.goal.requests.is_some();
         let is_busy =
             has_records || has_requests || self.commands.have_load() || self.links.values().any(Link::is_writing);
         let now = Duration::from_nanos(self.around.scene.now().0);
-        activity.profile.follow(now, is_busy && !activity.notices.is_over, &activity.requests);
+        activity.profile.follow(now, is_busy && !activity.processes.notices.is_over, &activity.requests);
     }
 }

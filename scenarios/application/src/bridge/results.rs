@@ -1,23 +1,23 @@
 //! Decides while a run goes on whether each input has reached its destinations.
 
 use super::Bridge;
-use crate::Exit;
 use crate::input::sightings::{Kind, Sightings};
-use crate::services::databases;
+use crate::verdict::databases;
 use broker_types::TopicIdPartition;
+use scenarios_system::Exit;
 
 impl Bridge {
     /// Reads the output of the script that dumps the tables, which has ended with `exit`. Returns a failure while
     /// results are missing, so that the script runs again later, like a user's check.
     pub(super) fn read_tables(&self, exit: Exit) -> Exit {
-        let outside = &self.around.outside;
-        let Some(identifiers) = &outside.identifiers else { return exit };
+        let clients = &self.around.clients;
+        let Some(identifiers) = &clients.identifiers else { return exit };
         let topics = self.acknowledged_results();
 
-        let mut activity = outside.activity();
+        let mut activity = clients.activity();
         let dump = std::mem::take(&mut activity.dump);
         activity.tables = None;
-        if dump.len() as u64 > outside.plan.max_bytes {
+        if dump.len() as u64 > clients.plan.max_bytes {
             activity.check_output = "its dump is larger than --max-size".into();
             return Exit::NotStarted(String::new());
         }
@@ -28,7 +28,7 @@ impl Bridge {
         databases::for_each_row(&dump, |table, row| tables.add(Kind::Table, table, identifiers.find(row)));
         activity.tables = Some(tables);
 
-        let expected = outside.plan.goal.expected.as_ref().and_then(|expected| expected.as_ref().ok());
+        let expected = clients.plan.goal.expected.as_ref().and_then(|expected| expected.as_ref().ok());
         let is_complete =
             expected.zip(activity.fate(topics)).is_none_or(|(expected, fate)| expected.is_complete(&fate));
         Exit::Code(if is_complete { 0 } else { 1 })
@@ -41,7 +41,7 @@ impl Bridge {
         for (topic, inputs) in scene.recorder.wire(|wire| wire.acknowledged_inputs()).unwrap_or_default() {
             let id = scene.partition_on_wire(TopicIdPartition { topic, partition: 0 }).topic;
             let name = scene.shared.view(|view| view.names.get(&id).cloned());
-            if let Some(name) = name.filter(|name| self.around.outside.plan.goal.is_result(name)) {
+            if let Some(name) = name.filter(|name| self.around.clients.plan.goal.is_result(name)) {
                 sightings.add(Kind::Topic, &name, inputs);
             }
         }

@@ -1,12 +1,12 @@
 //! Sends the HTTP requests of an input. They come from the check's host, which no fault stops.
 
-use crate::Outside;
-use crate::connection::discard_rest;
+use crate::ExternalClients;
 use crate::input::requests::{Request, Requests};
-use crate::services::member::READY_TIME;
 use broker_env::{Connection, SharedEnv};
 use bytes::BytesMut;
 use scenarios_runner::phases::Setup;
+use scenarios_system::processes::discard_rest;
+use scenarios_system::services::member::READY_TIME;
 use std::time::Duration;
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -18,30 +18,30 @@ const MAX_HEADERS: usize = 200;
 
 struct Sender<'a> {
     setup: &'a Setup,
-    outside: &'a Outside,
+    clients: &'a ExternalClients,
     env: SharedEnv,
 }
 
 /// Returns when each request has its response, or has timed out.
-pub(super) async fn send(setup: &Setup, outside: &Outside, requests: &Requests) {
+pub(super) async fn send(setup: &Setup, clients: &ExternalClients, requests: &Requests) {
     let world = &setup.cluster.world;
     let Some(host) = setup.scene.shared.mailbox(|mailbox| Some(mailbox.instances.last()?.host)) else { return };
     world.start(host);
     let Some(env) = world.env(host) else { return };
-    env.sleep(outside.plan.goal.late_start).await;
-    while outside.is_system() && !outside.activity().are_services_up {
+    env.sleep(clients.plan.goal.late_start).await;
+    while clients.is_system() && !clients.activity().are_services_up {
         env.sleep(RETRY_DELAY).await;
     }
 
-    let sender = Sender { setup, outside, env };
+    let sender = Sender { setup, clients, env };
     sender.send_first(&requests.all[0]).await;
     let sender = &sender;
     let others = requests.all.iter().enumerate().skip(1).map(|(index, request)| async move {
         sender.env.sleep(requests.interval * index as u32).await;
-        outside.activity().accepted[index] = sender.exchange(index, request).await;
+        clients.activity().accepted[index] = sender.exchange(index, request).await;
     });
     futures_util::future::join_all(others).await;
-    outside.activity().is_feeding = false;
+    clients.activity().is_feeding = false;
 }
 
 impl Sender<'_> {
@@ -50,7 +50,7 @@ impl Sender<'_> {
     async fn send_first(&self, request: &Request) {
         let deadline = self.env.mono() + READY_TIME;
         let mut is_ready = self.exchange(0, request).await;
-        self.outside.activity().accepted[0] = is_ready;
+        self.clients.activity().accepted[0] = is_ready;
         while !is_ready && self.env.mono() < deadline {
             self.env.sleep(4 * RETRY_DELAY).await;
             is_ready = self.exchange(0, request).await;
@@ -75,13 +75,13 @@ impl Sender<'_> {
                 }
             }
         };
-        self.outside.activity().last_refusal = Some(failure);
+        self.clients.activity().last_refusal = Some(failure);
         false
     }
 
     /// Waits for a server that is down, because a request that was not sent shows nothing. Instances take turns.
     async fn connect(&self, index: usize, request: &Request) -> Option<Connection> {
-        let servers = request.servers(self.outside.members());
+        let servers = request.servers(self.clients.members());
         let deadline = self.env.mono() + READY_TIME;
         for (host, port) in servers.iter().cycle().skip(index % servers.len().max(1)) {
             let connecting = self.env.network().connect(host, *port);

@@ -1,14 +1,15 @@
 //! The bridge's loop for guests. It has no ticks: it runs when a connection, a process or a fault wakes it.
 
 use super::{Bridge, LINGER};
+use crate::Stop;
 use crate::activity::progress::Input;
 use crate::connection::link::Link;
-use crate::simulated::{Application, Arrival, Guests, Role};
-use crate::{Exit, Stop};
+use crate::simulated::{Application, Arrival, Guests};
 use reports::guests::Downtime;
 use reports::guests::ServiceEvent;
 use scenarios_runner::cluster::mailbox::Interference;
 use scenarios_runner::history::START;
+use scenarios_system::{Exit, Role};
 use sim::{SimTime, World};
 use sim_guest::Failure;
 use std::sync::atomic::Ordering;
@@ -47,8 +48,8 @@ pub(super) async fn run(bridge: &mut Bridge, application: &Application) {
     let guests = match Guests::new(&bridge.around, application).await {
         Ok(guests) => guests,
         Err((index, why)) => {
-            let notices = &mut bridge.around.outside.activity().notices;
-            notices.failure = Some(Failure::CannotStart(application.members[index].name.clone(), why));
+            let notices = &mut bridge.around.clients.activity().processes.notices;
+            notices.failure = Some(Failure::CannotStart(application.deployment.members[index].name.clone(), why));
             return notices.failed_instance = Some(index);
         }
     };
@@ -117,7 +118,7 @@ impl Driver<'_> {
         loop {
             self.bridge.follow_faults();
             let can_start_more = self.pass_messages(cx);
-            if self.application.system.is_some() {
+            if self.application.deployment.file.is_some() {
                 self.watch_services();
             }
             if let Some(why) = self.reason_to_stop() {
@@ -155,16 +156,20 @@ impl Driver<'_> {
     /// Ends the run without a verdict on the application.
     fn give_up(&mut self, instance: usize, failure: Failure) {
         self.bridge.stop(Stop::Asked);
-        let notices = &mut self.bridge.around.outside.activity().notices;
+        let notices = &mut self.bridge.around.clients.activity().processes.notices;
         notices.failure.get_or_insert(failure);
         notices.failed_instance.get_or_insert(instance);
     }
 
     /// Adds a line about a service to the story.
     fn note(&self, instance: usize, what: &str, is_routine: bool) {
-        let (member, mut activity) = (&self.application.members[instance], self.bridge.around.outside.activity());
-        if member.service.is_some() && !activity.notices.is_over && activity.events.len() < MAX_EVENTS {
-            activity.events.push(ServiceEvent {
+        let (member, mut activity) =
+            (&self.application.deployment.members[instance], self.bridge.around.clients.activity());
+        if member.service.is_some()
+            && !activity.processes.notices.is_over
+            && activity.processes.events.len() < MAX_EVENTS
+        {
+            activity.processes.events.push(ServiceEvent {
                 at: self.now.since(START),
                 text: format!("{} {what}", member.name),
                 is_routine,
@@ -176,20 +181,23 @@ impl Driver<'_> {
     fn watch_services(&mut self) {
         let Bridge { around, commands, .. } = &*self.bridge;
         if commands.are_up() {
-            around.outside.activity().are_services_up = true;
+            around.clients.activity().are_services_up = true;
             around.scene.shared.mailbox(|mailbox| *mailbox.first_contact.get_or_insert(self.now));
         } else if let Some((instance, why)) = commands.never_ready(self.now) {
             let ports = self.guests.ports_of(instance);
             let why =
                 if ports.is_empty() { why } else { format!("{why}; it listens on {}", reports::text::list(&ports)) };
-            self.give_up(instance, Failure::CannotStart(self.application.members[instance].name.clone(), why));
+            self.give_up(
+                instance,
+                Failure::CannotStart(self.application.deployment.members[instance].name.clone(), why),
+            );
         }
     }
 
     /// Begins an instance's time without a process, or ends it if there is no `exit`.
     fn note_process(&self, instance: usize, exit: Option<&Exit>) {
-        let member = &self.application.members[instance];
-        if self.bridge.around.outside.activity().notices.is_over {
+        let member = &self.application.deployment.members[instance];
+        if self.bridge.around.clients.activity().processes.notices.is_over {
             return;
         }
         let is_single = member.service.is_none() && self.bridge.commands.count() == 1;
@@ -220,7 +228,7 @@ impl Driver<'_> {
 
     fn exited(&mut self, instance: usize, exit: Exit) {
         self.note_process(instance, Some(&exit));
-        let member = &self.application.members[instance];
+        let member = &self.application.deployment.members[instance];
         if let Exit::Code(code) = exit {
             self.note(instance, &format!("exits with code {code}"), code == 0);
         }
@@ -236,8 +244,8 @@ impl Driver<'_> {
     fn apply(&mut self, arrival: Arrival) {
         let Bridge { around, links, commands, .. } = &mut *self.bridge;
         match arrival {
-            Arrival::Connected => around.outside.activity().has_connected = true,
-            Arrival::Refused(why) => drop(around.outside.activity().notices.refused.get_or_insert(why)),
+            Arrival::Connected => around.clients.activity().has_connected = true,
+            Arrival::Refused(why) => drop(around.clients.activity().processes.notices.refused.get_or_insert(why)),
             Arrival::Open { id, instance, broker, onward } => {
                 around.scene.shared.mailbox(|mailbox| *mailbox.first_contact.get_or_insert(self.now));
                 links.insert(id, Link::over(around, (id, instance), broker, onward));
@@ -266,7 +274,9 @@ impl Driver<'_> {
             Arrival::Exited(instance, exit) => self.exited(instance, exit),
             Arrival::Lacks(instance, failure) => self.give_up(instance, failure),
             // No program starts from a disk that fails, and its supervisor tries again.
-            Arrival::Failed(instance, Failure::Disk(_)) if self.application.members[instance].role == Role::Service => {
+            Arrival::Failed(instance, Failure::Disk(_))
+                if self.application.deployment.members[instance].role == Role::Service =>
+            {
                 self.exited(instance, Exit::Code(1));
             }
             Arrival::Failed(instance, failure) => {

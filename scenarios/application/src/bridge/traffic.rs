@@ -1,7 +1,7 @@
 //! The second phase with outside clients: they work while faults happen, for as long as they want.
 
 use super::control::steps::{read_step, started};
-use crate::Outside;
+use crate::ExternalClients;
 use scenarios_file::{Action, NoArguments, Step, Trigger};
 use scenarios_runner::faults::Faults;
 use scenarios_runner::faults::nemesis::{Origin, Schedule, ScheduledStep};
@@ -18,7 +18,7 @@ const MAX_STEPS: usize = 10_000;
 
 /// Starts the bridge, and executes the schedule until the clients are done. Its times count from their first connection,
 /// or from the start of the workloads.
-pub(crate) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &Outside) -> Faults<'a> {
+pub(crate) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, clients: &ExternalClients) -> Faults<'a> {
     let Setup { cluster, scene, scenario, .. } = setup;
     let (world, shared) = (&cluster.world, &scene.shared);
     let mut traffic = Traffic::start(setup, Schedule::default(), world.now());
@@ -38,7 +38,7 @@ pub(crate) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
     };
     let (mut controlled, mut accounted) = (0, (0, 0));
     // The last host is the bridge's.
-    while outside.activity().ending.is_none() && setup.clients.last().is_some_and(|host| world.is_up(*host)) {
+    while clients.activity().ending.is_none() && setup.clients.last().is_some_and(|host| world.is_up(*host)) {
         let now = world.now();
         if let Some(zero) = shared.mailbox(|mailbox| mailbox.first_contact) {
             schedule.steps.drain(..).for_each(|step| add(&mut traffic.faults, step, zero));
@@ -71,7 +71,7 @@ pub(crate) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
             shared.mailbox(|mailbox| mailbox.account = account);
         }
 
-        let are_faults_over = outside.application.is_some()
+        let are_faults_over = clients.application.is_some()
             && shared.mailbox(|mailbox| mailbox.has_schedule && mailbox.is_calm)
             && traffic.faults.unfired().all(|step| matches!(step.action, Action::Heal(_)));
         traffic.run_until(now + if are_faults_over { POLL_AFTER_FAULTS } else { POLL }).await;
@@ -80,7 +80,7 @@ pub(crate) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
             traffic.faults.call_off();
             shared.mailbox(|mailbox| mailbox.ends_faults = false);
         }
-        if outside.plan.goal.feed.is_some() || outside.plan.goal.has_check || outside.is_system() {
+        if clients.plan.goal.feed.is_some() || clients.plan.goal.has_check || clients.is_system() {
             let is_calm = traffic.faults.is_calm();
             shared.mailbox(|mailbox| {
                 if std::mem::replace(&mut mailbox.is_calm, is_calm) != is_calm {
@@ -93,7 +93,7 @@ pub(crate) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
     // The report names what the clients have left no time for.
     let mut faults = traffic.faults;
     schedule.steps.drain(..).for_each(|step| faults.add(step, world.now()));
-    outside.activity().remarks.extend(faults.unfired().filter_map(never_fired));
+    clients.activity().remarks.extend(faults.unfired().filter_map(never_fired));
     faults
 }
 

@@ -5,7 +5,7 @@
 use super::error_responses;
 use super::ready_set::Woken;
 use crate::activity::progress::Work;
-use crate::{Output, Outside};
+use crate::{ExternalClients, Output};
 use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::NodeId;
 use broker_wire::{
@@ -40,7 +40,7 @@ pub(crate) struct Surroundings {
     pub(crate) host: HostId,
     pub(crate) env: SharedEnv,
     pub(crate) scene: Scene,
-    pub(crate) outside: Arc<Outside>,
+    pub(crate) clients: Arc<ExternalClients>,
 }
 
 /// A request, from its arrival until its response leaves.
@@ -92,7 +92,7 @@ impl Call {
         let response = self.decode(&frame);
         let changed = match (&self.decoded, &response) {
             (Some((header, Request::OffsetFetch(asked))), Some(Response::OffsetFetch(found))) => {
-                let activity = &mut *around.outside.activity();
+                let activity = &mut *around.clients.activity();
                 activity.habits.refused_offsets =
                     found.groups.0.iter().map(|group| group.error).find(|error| !error.is_none());
                 let given =
@@ -182,21 +182,21 @@ impl Link {
         let decoded = decode_request(Listener::Broker, frame.clone());
         if let Err(broker_wire::WireError::UnsupportedVersion { api_key, api_version, .. }) = decoded {
             let software = around.scene.shared.mailbox(|mailbox| mailbox.scenario.cluster.software.clone());
-            around.outside.activity().old_versions.note_unsupported(api_key, api_version, &software);
+            around.clients.activity().old_versions.note_unsupported(api_key, api_version, &software);
         }
 
         let decoded = decoded.ok();
         let pending = decoded.as_ref().and_then(|(header, request)| {
-            let client = around.outside.activity().count(header.client_id.as_deref(), header.api_key);
-            if !around.outside.activity().is_checking {
-                around.outside.activity().habits.note(around.scene.now(), header, &client, request);
+            let client = around.clients.activity().count(header.client_id.as_deref(), header.api_key);
+            if !around.clients.activity().is_checking {
+                around.clients.activity().habits.note(around.scene.now(), header, &client, request);
             }
             if let Request::Metadata(body) = request {
                 body.topics
                     .iter()
                     .flatten()
                     .filter_map(|topic| topic.name.as_ref())
-                    .for_each(|name| around.outside.activity().asked_for(name));
+                    .for_each(|name| around.clients.activity().asked_for(name));
             }
             if super::idle_member::is_join(request) {
                 around.scene.shared.mailbox(|mailbox| _ = mailbox.join.get_or_insert_with(|| request.clone()));
@@ -259,7 +259,7 @@ impl Link {
     /// Moves what can move now. Returns false when the connection has ended.
     pub(crate) fn advance(&mut self, around: &Surroundings, cx: &mut Context<'_>, out: &mut Vec<Output>) -> bool {
         // In real time, each tick polls each link.
-        let has_work = self.has_work || around.outside.application.is_none();
+        let has_work = self.has_work || around.clients.application.is_none();
         let Some(waker) = self.woken.waker(cx, has_work) else { return true };
         let is_open = self.poll(around, &mut Context::from_waker(&waker), out);
 
@@ -353,7 +353,7 @@ impl Link {
 
         // A guest gets bytes as they arrive, so a response can come in parts, and can be cut off.
         let is_unchanged = self.sent.front().is_some_and(|call| !call.may_change());
-        if around.outside.application.is_some() && is_unchanged && self.passed < self.arrived.len() {
+        if around.clients.application.is_some() && is_unchanged && self.passed < self.arrived.len() {
             out.push(Output::Frame(self.id, Bytes::copy_from_slice(&self.arrived[self.passed..])));
             self.passed = self.arrived.len();
         }

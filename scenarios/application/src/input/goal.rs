@@ -4,6 +4,7 @@ use super::expected::Expected;
 use super::last_values::Reference;
 use super::requests::Requests;
 use crate::{Feed, Guarantee, MAX_TIME_LIMIT};
+use scenarios_system::date::Date;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,6 +62,11 @@ impl Goal {
             && self.requests.as_ref().is_none_or(|requests| !requests.all.is_empty())
             && self.copies().is_none_or(|feed| !feed.outputs.is_empty())
             && self.feeding_time().max(self.late_start) <= MAX_TIME_LIMIT
+    }
+
+    /// The date at which a simulated application starts without `--date`.
+    pub fn default_date(&self) -> Date {
+        Date::default_for(self.feed.as_ref().and_then(Feed::newest_timestamp))
     }
 
     /// How long it takes until the input is complete.

@@ -3,12 +3,12 @@
 //! The fields are taken as slices of the line. A value that is JSON itself then keeps its bytes, and so do kcat's strings, which need
 //! not be UTF-8. Errors quote no value, because a sample of a real topic has real data.
 
-use super::date::parse_time;
 use super::feed::Details;
 use super::{MAX_LINE_BYTES, encoded_header_bytes, lines};
 use base64::engine::general_purpose::{GeneralPurpose, PAD};
 use base64::engine::{DecodePaddingMode, Engine};
 use bytes::Bytes;
+use scenarios_system::date::parse_time;
 use serde::de::IgnoredAny;
 use serde_json::from_slice;
 

@@ -1,6 +1,5 @@
 //! The input of an application: the records of `--feed` and `--copies`, the files that contain them, and their writer.
 
-mod date;
 pub(crate) mod expected;
 mod feed;
 pub(crate) mod first_offsets;
@@ -15,7 +14,6 @@ mod shapes;
 pub(crate) mod sightings;
 pub(crate) mod writer;
 
-pub use date::Date;
 pub(crate) use feed::Padding;
 pub use feed::{Details, Feed, Guarantee};
 pub use identifiers::Identifiers;

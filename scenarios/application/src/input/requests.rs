@@ -2,9 +2,9 @@
 
 use super::json::{Object, content};
 use super::{MAX_LINE_BYTES, decode, lines};
-use crate::services::member::{Member, Role};
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Uri};
+use scenarios_system::{Member, Role};
 use serde::{Deserialize, Serialize};
 use serde_json::{from_slice, json};
 use std::collections::BTreeMap;

@@ -9,7 +9,7 @@
 
 use super::producers::{self, POLL};
 use super::{Feed, Padding};
-use crate::Outside;
+use crate::ExternalClients;
 use broker_client::{Client, Delivery, Producer, Record};
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{ErrorCode, Offset, TopicIdPartition, TopicPartition};
@@ -297,7 +297,7 @@ impl<'a> Shaper<'a> {
     }
 
     /// Tells the rest of the run which shapes the input has, and which offsets belong to no record.
-    pub(super) fn finish(self, outside: &Outside) {
+    pub(super) fn finish(self, clients: &ExternalClients) {
         let shared = &self.setup.scene.shared;
         for log in &self.logs {
             let offsets = match self.ends.get(&log.name) {
@@ -309,7 +309,7 @@ impl<'a> Shaper<'a> {
                 None => InputShape::LOG_START,
             };
             let offsets = usize::try_from(offsets).unwrap_or(0);
-            outside.activity().padding.push(Padding { record: log.records[0], partition: log.id.partition, offsets });
+            clients.activity().padding.push(Padding { record: log.records[0], partition: log.id.partition, offsets });
         }
         shared.mailbox(|mailbox| mailbox.input_shapes = self.shapes);
     }

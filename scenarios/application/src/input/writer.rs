@@ -4,7 +4,7 @@ use super::Feed;
 use super::producers::{IN_FLIGHT_BYTES, POLL, producer_config, record, refusal, size};
 use super::producers::{transactional_producer, write_and_abort};
 use super::shapes::Shaper;
-use crate::{MAX_TIME_LIMIT, Outside};
+use crate::{ExternalClients, MAX_TIME_LIMIT};
 use broker_client::{Admin, Producer, ProducerConfig, Record};
 use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, TopicIdPartition};
@@ -20,23 +20,23 @@ const SHARE_POLL: Duration = Duration::from_millis(250);
 ///
 /// # Errors
 /// Why the cluster did not take the input.
-pub(crate) async fn fill<'a>(setup: &'a Setup, outside: &'a Outside) -> Result<LocalBoxFuture<'a, ()>, String> {
+pub(crate) async fn fill<'a>(setup: &'a Setup, clients: &'a ExternalClients) -> Result<LocalBoxFuture<'a, ()>, String> {
     // From now on, acknowledged records count for predicates.
     setup.scene.recorder.wire(|wire| wire.take_news());
-    let goal = &outside.plan.goal;
-    let may_have_other_writer = goal.copies().is_some_and(|feed| feed.records.is_empty() || outside.is_system());
+    let goal = &clients.plan.goal;
+    let may_have_other_writer = goal.copies().is_some_and(|feed| feed.records.is_empty() || clients.is_system());
     let shows_records = goal.compares_results() || may_have_other_writer;
     setup.scene.recorder.wire(|wire| wire.texts = shows_records.then(Default::default));
-    if let Some(identifiers) = outside.identifiers.clone() {
+    if let Some(identifiers) = clients.identifiers.clone() {
         setup.scene.recorder.wire(|wire| wire.search_records(move |bytes| identifiers.find(bytes)));
     }
     if let Some(requests) = &goal.requests {
-        outside.activity().accepted = vec![false; requests.all.len()];
-        outside.activity().is_feeding = true;
+        clients.activity().accepted = vec![false; requests.all.len()];
+        clients.activity().is_feeding = true;
     }
-    let Some(feed) = &outside.plan.goal.feed else { return Ok(Box::pin(async {})) };
+    let Some(feed) = &clients.plan.goal.feed else { return Ok(Box::pin(async {})) };
     // A run in which the cluster refuses a record has no verdict.
-    outside.activity().accepted = vec![true; feed.records.len()];
+    clients.activity().accepted = vec![true; feed.records.len()];
     let client = setup.scene.client(setup.admin.clone(), "input");
     setup.admin.spawn(
         "share-groups",
@@ -65,32 +65,32 @@ pub(crate) async fn fill<'a>(setup: &'a Setup, outside: &'a Outside) -> Result<L
     match &mut shaper {
         _ if feed.interval.is_some() => {}
         Some(shaper) => shaper.write().await?,
-        None => write(setup, outside, (feed, &planned), Producer::new(&client, config.clone())).await?,
+        None => write(setup, clients, (feed, &planned), Producer::new(&client, config.clone())).await?,
     }
-    shaper.into_iter().for_each(|shaper| shaper.finish(outside));
+    shaper.into_iter().for_each(|shaper| shaper.finish(clients));
     if feed.interval.is_none() {
         return Ok(Box::pin(async {}));
     }
 
     // The input has to outlast each fault, and its times count from the first connection, as theirs do.
-    outside.activity().unfed = feed.records.len();
-    outside.activity().is_feeding = true;
+    clients.activity().unfed = feed.records.len();
+    clients.activity().is_feeding = true;
     let producer = Producer::new(&client, ProducerConfig { delivery_timeout: MAX_TIME_LIMIT, ..config });
     Ok(Box::pin(async move {
         while !setup.scene.shared.mailbox(|mailbox| mailbox.has_schedule) {
             setup.cluster.world.sleep(POLL).await;
         }
-        if let Err(error) = write(setup, outside, (feed, &planned), producer).await {
-            outside.activity().gaps.push(error);
+        if let Err(error) = write(setup, clients, (feed, &planned), producer).await {
+            clients.activity().gaps.push(error);
         }
-        outside.activity().is_feeding = false;
+        clients.activity().is_feeding = false;
     }))
 }
 
 /// `planned` has the partition of each record while no topic has grown. Later records also go to new partitions.
 async fn write(
     setup: &Setup,
-    outside: &Outside,
+    clients: &ExternalClients,
     (feed, planned): (&Feed, &[i32]),
     producer: Producer,
 ) -> Result<(), String> {
@@ -111,20 +111,20 @@ async fn write(
                 }
                 if let Some(topic) = view.topic_id(topic).filter(|_id| places[index] != planned[index]) {
                     let ends = [planned[index], places[index]].map(|partition| TopicIdPartition { topic, partition });
-                    outside.activity().moved_records.push(ends);
+                    clients.activity().moved_records.push(ends);
                 }
             });
         }
         let record = record(setup, feed, index, places[index]);
         bytes += size(&record);
         deliveries.push((index, producer.send(record)));
-        outside.activity().unfed = feed.records.len() - index - 1;
+        clients.activity().unfed = feed.records.len() - index - 1;
 
         if bytes >= IN_FLIGHT_BYTES || index + 1 == feed.records.len() {
             bytes = 0;
             for (index, delivery) in deliveries.drain(..) {
                 let delivered = delivery.await.map_err(|error| refusal(feed, index, error.code));
-                delivered.inspect_err(|_| outside.activity().unfed += 1)?;
+                delivered.inspect_err(|_| clients.activity().unfed += 1)?;
             }
         }
     }

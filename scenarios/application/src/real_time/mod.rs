@@ -15,12 +15,12 @@ pub use events::Addresses;
 pub use playground::serve_playground;
 pub use process::{Command, Destination};
 
-use crate::activity::error_lines;
-use crate::{Activity, ClientSetup, Feed, Finished, Goal, MAX_CHECK_OUTPUT, Outside, Source};
+use crate::{Activity, ClientSetup, ExternalClients, Feed, Finished, Goal, MAX_CHECK_OUTPUT, Source};
 use scenarios_file::Scenario;
 use scenarios_program::guard::Guard;
 use scenarios_runner::cluster::NodeSoftware;
 use scenarios_runner::phases::Options;
+use scenarios_system::log::error_lines;
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
@@ -63,7 +63,7 @@ pub fn serve(
     mut service: Service,
     ready: &dyn Fn(&Addresses),
 ) -> Result<Finished, String> {
-    crate::simulated::learn_env_file(".".as_ref());
+    scenarios_system::compose::learn_env_file(".".as_ref());
     for user in &service.users {
         scenarios_program::secrets::learn("PASSWORD", &user.password);
     }
@@ -114,25 +114,25 @@ pub fn serve(
     };
     let ((to_loop, from_world), (to_world, from_loop)) =
         (tokio::sync::mpsc::unbounded_channel(), std::sync::mpsc::channel());
-    let outside = Outside::new(plan, Source::RealTime(to_loop, from_loop));
+    let clients = ExternalClients::new(plan, Source::RealTime(to_loop, from_loop));
 
     std::thread::scope(|scope| {
         let world =
-            scope.spawn(|| scenarios_runner::phases::run_with(scenario, seed, options, software, outside.clone()));
+            scope.spawn(|| scenarios_runner::phases::run_with(scenario, seed, options, software, clients.clone()));
         let event_loop = event_loop::EventLoop::new(&service, &addresses, ready);
         let given_up =
             runtime.block_on(event_loop.run(listeners, Arc::new(authenticator), control, from_world, to_world));
         // Closes all sockets, so that no client waits for the verdict.
         drop(runtime);
         let mut run = Finished::from(world.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
-        let recording = Some(outside.take_recording());
-        let activity = std::mem::take(&mut *outside.activity());
+        let recording = Some(clients.take_recording());
+        let activity = std::mem::take(&mut *clients.activity());
 
         // The recording has no output, so the judge has not seen it.
-        if let Some(file) = log_file.as_ref().filter(|_| outside.has_failed_at_start(&activity)) {
+        if let Some(file) = log_file.as_ref().filter(|_| clients.has_failed_at_start(&activity)) {
             let output = process::read_end(file.path(), MAX_CHECK_OUTPUT);
             let output = String::from_utf8_lossy(&output);
-            let output = crate::plain_text(&output);
+            let output = scenarios_system::log::printed_output::plain_text(&output);
             run.report.notes.caveats.extend(error_lines::at_start(&output).map(|(_, sentence)| sentence + "."));
         }
 

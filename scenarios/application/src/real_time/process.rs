@@ -1,10 +1,12 @@
 //! The command's process. It has a process group of its own, so that signals reach its children, too.
 
 use super::events::{Addresses, Event};
-use crate::{ASSERTIONS, Exit, Input, MAX_ASSERTION_BYTES, MAX_CHECK_OUTPUT, Order};
+use crate::{Input, MAX_CHECK_OUTPUT, Order};
 use bytes::Bytes;
 use rustix::process::{Pid, Signal, kill_process_group};
 use scenarios_program::guard::Guard;
+use scenarios_system::Exit;
+use scenarios_system::log::assertions::{ASSERTIONS, MAX_ASSERTION_BYTES};
 use std::ffi::OsString;
 use std::io::{IsTerminal, Read, Seek, SeekFrom};
 use std::os::unix::process::ExitStatusExt;
@@ -70,7 +72,7 @@ fn take_end(path: &Path, limit: usize) -> Bytes {
 
 /// Each start leads to one [`Input::Checked`].
 pub(super) fn start_check(line: &str, addresses: &Addresses, events: &UnboundedSender<Event>) -> Option<Process> {
-    let words = crate::simulated::in_shell(line);
+    let words = scenarios_system::services::member::in_shell(line);
     let output = addresses.private.join("check.log");
     let command =
         Command { words: words.into_iter().map(Into::into).collect(), prints_to: Destination::File(output.clone()) };

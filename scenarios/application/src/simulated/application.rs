@@ -1,58 +1,28 @@
 //! A command with its options.
 
-use super::Member;
 use crate::stored::command_options::{CommandOptions, ContainerFlags};
-use crate::{Date, add_defaults, extend_retention};
+use crate::{add_defaults, extend_retention};
 use broker_security::TestUser;
-use scenarios_file::{CreatedTopic, Scenario};
+use broker_types::lean::LeanSet;
+use reports::guests::Inputs;
+use scenarios_file::Scenario;
+use scenarios_host::machine::{Places, Record};
 use scenarios_program::secrets;
 use scenarios_program::shell::quote;
+use scenarios_system::services::member::in_shell;
+use scenarios_system::{Deployment, Role};
 use serde::{Deserialize, Serialize};
-use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
-
-/// The default folder of runs. Guests see it empty, because each run changes it.
-pub(crate) const RUNS: &str = "target/trial";
-
-/// What a Compose file describes besides its services.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Compose {
-    /// The brokers of the Compose file, as a file for `--config`.
-    #[serde(skip)]
-    pub cluster: Option<String>,
-    /// The topics that its brokers and jobs create.
-    pub topics: Vec<CreatedTopic>,
-    /// Where a run differs from the file.
-    pub(crate) assumptions: Vec<reports::Assumption>,
-    /// The folder of the project.
-    pub(crate) folder: Option<PathBuf>,
-}
 
 /// It has no `Debug`, because of its passwords.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Application {
     /// The words after `--`. Empty for a system without a command.
     pub command: Vec<String>,
-    /// Only ever from the command line, or from the file that it names. The check is the last one.
-    pub members: Vec<Member>,
-    /// The file of `--system` or `--compose`.
-    pub system: Option<PathBuf>,
-    pub compose: Compose,
-    /// Where [`Application::set_up`] has left its result.
-    pub prepared: Option<PathBuf>,
-    pub environment: Vec<(OsString, OsString)>,
-    pub folder: OsString,
-    /// Of the users of the options.
-    pub passwords: Vec<String>,
+    pub deployment: Deployment,
     pub options: CommandOptions,
-    /// Whether its JVMs get the Java agent, in a run that delays their threads.
-    #[serde(skip)]
-    pub has_agent: bool,
-    /// That of one run.
-    #[serde(skip)]
-    pub machine: scenarios_host::machine::Machine,
     /// A run ends when this is not zero.
     #[serde(skip)]
     pub signal: Arc<AtomicUsize>,
@@ -104,7 +74,7 @@ impl CommandOptions {
                 .then(|| format!("--time-limit {}", scenarios_file::SimDuration(self.time_limit))),
             (self.max_bytes != Self::MAX_BYTES)
                 .then(|| format!("--max-size {}", scenarios_file::Bytes(self.max_bytes))),
-            (self.date != Date::default_for(self.goal.feed.as_ref())).then(|| format!("--date {}", self.date)),
+            (self.date != self.goal.default_date()).then(|| format!("--date {}", self.date)),
             self.tls.then(|| "--tls".to_owned()),
         ];
         let all = topics.chain(self.copy_flags.iter().map(|flag| quote(flag))).chain(others.into_iter().flatten());
@@ -118,36 +88,37 @@ impl Application {
         self.options.flags() + &self.options.typed(&self.command)
     }
 
-    /// Tells the filter of this process about the secrets in the variables and commands, and about those of the users.
-    pub fn register_secrets(&self) {
-        for (name, value) in &self.environment {
-            secrets::learn(&name.to_string_lossy(), &value.to_string_lossy());
+    /// What a run depended on. `read` are the files of its guests.
+    pub(super) fn inputs(&self, read: &LeanSet<PathBuf>) -> Inputs {
+        Inputs {
+            command: self.command.iter().map(|word| secrets::known().hide_in_command(word)).collect(),
+            check: self.options.check.as_ref().map(|line| secrets::known().hide_in_command(line)),
+            ..self.deployment.inputs(read)
         }
-        for (name, value) in self.members.iter().flat_map(|member| &member.environment) {
-            secrets::learn(name, value);
-        }
-        for password in &self.passwords {
-            secrets::learn("PASSWORD", password);
-        }
-        self.members.iter().flat_map(Member::commands).for_each(secrets::learn_command);
     }
 
-    /// The commands, variables and passwords that the user has given to the members, with their secrets.
-    pub fn given_words(&self) -> Vec<String> {
-        let of_member = |member: &Member| {
-            let variables = member.environment.iter().map(|(name, value)| format!("{name}={value}"));
-            // Compose reads files that no guest does, so only their effect on a container is known.
-            let setup = member.container.as_ref().map(|container| {
-                let all = (container.portable(), &member.after, &member.published, &member.peers, &member.brokers);
-                serde_json::json!(all).to_string()
-            });
-            Vec::from_iter(member.commands().flatten().cloned().chain(variables).chain(setup))
-        };
-        self.members.iter().flat_map(of_member).chain(self.passwords.iter().cloned()).collect()
+    /// Gives the application the folders of a recorded run, also in what the user has typed.
+    pub fn move_to(&mut self, record: &Record, recorded: &Inputs, places: &Places) {
+        self.deployment.move_to(record);
+
+        let words = self.command.iter_mut().zip(&recorded.command);
+        for (typed, recorded) in words.chain(self.options.check.iter_mut().zip(&recorded.check)) {
+            if places.spellings(typed).contains(recorded) {
+                typed.clone_from(recorded);
+            }
+        }
+
+        for member in &mut self.deployment.members {
+            match (member.role, &self.options.check) {
+                (Role::Command, _) => member.command.clone_from(&self.command),
+                (Role::Check, Some(line)) => member.command = in_shell(line),
+                _ => {}
+            }
+        }
     }
 
     pub(super) fn users(&self) -> Vec<TestUser> {
-        let users = self.options.users.iter().zip(&self.passwords);
+        let users = self.options.users.iter().zip(&self.deployment.passwords);
         users.filter_map(|(name, password)| format!("{name}:{password}").parse().ok()).collect()
     }
 
@@ -155,7 +126,7 @@ impl Application {
     pub fn add_defaults(&self, scenario: &mut Scenario) {
         let CommandOptions { topics, goal, max_bytes, date, .. } = &self.options;
         // The partitions of `--topic` replace those of the Compose file.
-        self.compose.topics.iter().for_each(|topic| topic.add_to(scenario));
+        self.deployment.compose.topics.iter().for_each(|topic| topic.add_to(scenario));
         add_defaults(scenario, topics, goal, *max_bytes);
         extend_retention(scenario, goal, date.millis);
     }

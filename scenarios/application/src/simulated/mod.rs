@@ -5,31 +5,14 @@
 //! ends in the bridge, whose link continues it from the guest's host, so that faults of that host hit it.
 
 mod application;
-pub mod brokers;
-mod compose;
-mod environment;
-mod host_names;
-mod images;
 mod instance;
 mod network;
-mod replay_inputs;
 pub mod run;
-mod setup;
-mod system;
 
-pub use crate::services::member::{Member, Role};
-pub(crate) use crate::services::member::{READY_TIME, WARMING_UP, in_shell};
 pub use crate::stored::command_options::{COMMAND_OPTIONS, CommandOptions, ContainerFlags};
-use application::RUNS;
-pub use application::{Application, Compose};
-pub use compose::{Choice, Plan, Resolved, learn_env_file, resolve};
-pub(crate) use environment::AGENT;
-pub use environment::read_disk;
-pub use images::resolve_images;
-pub use system::{System, read_system};
+pub use application::Application;
 
-use super::{Exit, Order, Output, Outside};
-use crate::activity::printed_output::Printing;
+use super::{Feed, Order, Output};
 use crate::connection::authentication::{Authenticator, MAX_CONNECTIONS};
 use crate::connection::link::Surroundings;
 use broker_env::Connection;
@@ -38,19 +21,19 @@ use broker_types::NodeId;
 use broker_types::lean::LeanMap;
 use broker_wire::Listener;
 use bytes::Bytes;
-use host_names::Directory;
-use instance::{Process, SIGKILL, Signals};
+use instance::InstanceOwner;
 use network::socket::{Dial, Socket};
 use rand_core::Rng;
-use setup::Prepared;
-use sim::{HostId, SimTime, World};
+use scenarios_system::log::printed_output::Printing;
+use scenarios_system::processes::environment::{self, AGENT};
+use scenarios_system::processes::host_names::Directory;
+use scenarios_system::processes::process::{Process, SIGKILL, Signals};
+use scenarios_system::{Exit, Member, Role};
+use sim::{HostId, SimTime};
 use sim_guest::{End, Failure, Program, SharedVolumes, StartPeriod};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Waker};
-
-/// The port of the first broker on each instance's loopback interface.
-pub(crate) const FIRST_PORT: u16 = 9092;
 
 /// In one of this many runs, all processes start from nothing, with the run's own random numbers and thread schedules.
 const UNSHARED_ONE_IN: u64 = 8;
@@ -142,12 +125,13 @@ impl Guests {
     /// # Errors
     /// The index of a member that cannot start, and why.
     pub(super) async fn new(around: &Surroundings, application: &Application) -> Result<Self, (usize, String)> {
-        let (Application { members, options, .. }, ports) = (application, &around.outside.plan.ports);
+        let Application { deployment, options, .. } = application;
+        let (members, ports) = (&deployment.members, &around.clients.plan.ports);
         let hosts: Vec<HostId> =
             around.scene.shared.mailbox(|mailbox| mailbox.instances.iter().map(|one| one.host).collect());
         let mut output = Printing::new(members);
-        output.file = around.outside.activity().output.file.take();
-        around.outside.activity().output = output;
+        output.file = around.clients.activity().processes.output.file.take();
+        around.clients.activity().processes.output = output;
 
         let clash = members.iter().enumerate().find_map(|(index, member)| {
             Some((index, member.port.filter(|port| member.container.is_none() && ports.contains(port))?))
@@ -155,20 +139,18 @@ impl Guests {
         if let Some((index, port)) = clash {
             return Err((index, format!("port {port} is used twice, also by a broker")));
         }
-        if let Some(path) = &application.prepared {
-            let prepared = Prepared::load(path)
-                .map_err(|error| (0, format!("the result of the setup cannot be read: {error}")))?;
-            application.machine.include(&prepared.seen);
-            take_over(&around.world, &around.outside, &hosts, &prepared).map_or(Ok(()), Err)?;
-        }
+        let failed_setup = deployment
+            .restore_setup(&around.world, &hosts, &around.clients.process_log())
+            .map_err(|error| (0, format!("the result of the setup cannot be read: {error}")))?;
+        failed_setup.map_or(Ok(()), Err)?;
 
         let (authenticator, listener) = admission(around, application).await.map_err(|why| (0, why))?;
         let listener = (options.tls || !options.users.is_empty()).then_some(&listener);
         let directory = Directory::new(members, hosts.iter().map(|host| around.world.ip(*host)).collect());
         let instances = hosts.into_iter().enumerate().map(|(index, host)| {
-            let program = environment::program(application, (&directory, index), ports, listener);
-            let agent = Vec::from_iter(application.has_agent.then_some(AGENT));
-            let root = members[index].root(&application.machine, &agent).map_err(|why| (index, why))?;
+            let program = environment::program(deployment, (&directory, index), ports, listener);
+            let agent = Vec::from_iter(deployment.has_agent.then_some(AGENT));
+            let root = members[index].root(&deployment.machine, &agent).map_err(|why| (index, why))?;
             Ok(Instance { host, program, root, last_start: None, is_replaced: false, signals: None, kill_at: None })
         });
         Ok(Guests {
@@ -178,7 +160,7 @@ impl Guests {
             mailbox: Mailbox::default(),
             sockets: LeanMap::new(),
             last_id: 0,
-            machine: application.machine.clone(),
+            machine: deployment.machine.clone(),
             volumes: SharedVolumes::default(),
             shares_starts: !around.world.entropy("shared starts").next_u64().is_multiple_of(UNSHARED_ONE_IN),
         })
@@ -264,10 +246,12 @@ impl Guests {
                 self.instances[index].host,
                 self.instances[..index].iter().map(|other| (other.host, other.root.is_some())),
             );
-            if let Some(requests) = &around.outside.plan.goal.requests {
-                let accepted = requests.as_file(&around.outside.activity().accepted);
-                environment::replace_input(&mut self.instances[index].program, accepted);
-            }
+            let goal = &around.clients.plan.goal;
+            let input = match &goal.requests {
+                Some(requests) => requests.as_file(&around.clients.activity().accepted),
+                None => goal.feed.as_ref().map(Feed::as_file).unwrap_or_default(),
+            };
+            environment::set_input(&mut self.instances[index].program, input);
         }
 
         let world = &around.world;
@@ -280,39 +264,51 @@ impl Guests {
         let is_first_of_period = last_start.replace(period) < Some(period);
         // The check gets other files in each run.
         let is_shared = self.shares_starts && is_first_of_period && self.directory.members[index].role != Role::Check;
-        let process = Process {
+        let brokers =
+            around.scene.shared.mailbox(|mailbox| mailbox.ports.iter().map(|(node, port)| (*port, *node)).collect());
+        let owner = InstanceOwner {
+            instance: index,
+            env: env.clone(),
+            brokers,
+            directory: self.directory.clone(),
+            clients: around.clients.clone(),
+            mailbox: self.mailbox.clone(),
+            knows_cluster: (!self.directory.members[index].is_isolated()).into(),
+        };
+        let mut process = Process {
             instance: index,
             world: world.clone(),
             host: *host,
             env,
             shared_start: is_shared.then_some(period),
-            brokers: around
-                .scene
-                .shared
-                .mailbox(|mailbox| mailbox.ports.iter().map(|(node, port)| (*port, *node)).collect()),
             directory: self.directory.clone(),
-            outside: around.outside.clone(),
+            log: around.clients.process_log(),
             scene: around.scene.clone(),
-            mailbox: self.mailbox.clone(),
+            owner: Arc::new(owner),
+            max_bytes: around.clients.plan.max_bytes,
             machine: self.machine.clone(),
             volumes: self.volumes.clone(),
             root: root.clone(),
             is_new: std::mem::take(is_replaced),
-            knows_cluster: !self.directory.members[index].is_isolated(),
             agent: scenarios_runner::cluster::software::agent_threads::AgentLink::new(
                 *host,
                 self.directory.members[index].name.clone(),
             ),
             signals: signals.insert(Signals::default()).clone(),
         };
-        world.spawn_on(*host, "guest", Box::pin(process.run(program.clone())));
+        let (program, mailbox) = (program.clone(), self.mailbox.clone());
+        let task = async move {
+            let end = process.run(&program).await;
+            mailbox.post(|mail| mail.ends.push((index, end)));
+        };
+        world.spawn_on(*host, "guest", Box::pin(task));
     }
 
     fn ended(&mut self, around: &Surroundings, index: usize, end: End, arrivals: &mut Vec<Arrival>) {
         let instance = &mut self.instances[index];
         instance.kill_at = None;
         self.directory.listeners().retain(|(host, _)| *host != index);
-        around.outside.activity().output.end_line(index);
+        around.clients.activity().processes.output.end_line(index);
         let had_process = instance.signals.take().is_some();
         arrivals.extend(match end {
             End::Exited(code) => had_process.then(|| Arrival::Exited(index, Exit::Code(code.into()))),
@@ -333,27 +329,11 @@ impl Guests {
 /// What admits clients, and their settings.
 async fn admission(around: &Surroundings, application: &Application) -> Result<(Authenticator, TestListener), String> {
     let users = application.users();
-    let brokers = Member::all_brokers(&application.members);
+    let brokers = Member::all_brokers(&application.deployment.members);
     let hosts: Vec<&str> = brokers.iter().map(|(host, _)| host.as_str()).collect();
     let certificates = application.options.tls.then(|| network::tls::certificates(&hosts)).transpose()?;
     let listener = TestListener::with_certificates(certificates, &users, Path::new(environment::SETTINGS))?;
     let settings = listener.settings().map_err(|error| error.to_string())?;
     let gate = Gate::with_provider(around.env.disk(), Listener::Broker, &settings, network::tls::provider()).await;
     Ok((Authenticator::new(around.env.clone(), gate.map_err(|error| error.to_string())?, &users), listener))
-}
-
-/// Gives the hosts what their setups have left. Returns the index of a member whose setup has failed, and how.
-fn take_over(world: &World, outside: &Outside, hosts: &[HostId], prepared: &Prepared) -> Option<(usize, String)> {
-    let mut activity = outside.activity();
-    let start = checker::SimTime(0);
-    prepared.assertions.iter().for_each(|(writer, bytes)| activity.assertions.write(*writer, start, bytes));
-    for (index, host) in hosts.iter().enumerate() {
-        environment::fill_disk(world, *host, &prepared.disks[index]);
-        activity.output.write(index, start, &prepared.outputs[index]);
-        activity.output.end_line(index);
-        activity.assertions.close(index, start);
-    }
-    activity.notices.files.extend(prepared.files.iter().map(Into::into));
-    activity.notices.has_forced_switch = prepared.has_forced_switch;
-    prepared.failure.clone()
 }

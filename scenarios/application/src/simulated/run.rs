@@ -1,14 +1,16 @@
 //! One run of a command inside the simulated world, from its plan to its report. [`crate::real_time`] does the same in
 //! real time, and [`super`] is the half inside the world.
 
-use super::{AGENT, Application, FIRST_PORT};
-use crate::{ClientSetup, Conversations, Ending, Finished, Outside};
+use super::Application;
+use crate::{ClientSetup, Ending, ExternalClients, Finished};
 use reports::guests::Guests;
 use scenarios_file::{Action, Scenario, Step};
 use scenarios_host::machine::Machine;
 use scenarios_runner::cluster::NodeSoftware;
 use scenarios_runner::logs;
 use scenarios_runner::phases::Options;
+use scenarios_system::log::Conversations;
+use scenarios_system::processes::environment::{AGENT, FIRST_PORT};
 use sim_guest::RealFiles;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -32,7 +34,7 @@ pub fn run(
     software: Arc<dyn NodeSoftware>,
     machine: &Machine,
 ) -> Finished {
-    application.register_secrets();
+    application.deployment.register_secrets();
     let own = &application.options;
     let plan = ClientSetup {
         ports: (FIRST_PORT..).take(scenario.cluster.brokers as usize).collect(),
@@ -44,41 +46,46 @@ pub fn run(
     };
     let has_delays = |step: &Step| matches!(&step.action, Action::SlowCommand(fault) if fault.threads.delays.is_some());
     let has_agent = scenario.steps.iter().any(has_delays) && provide_agent(machine);
-    let application = Arc::new(Application { has_agent, machine: machine.clone(), ..Application::clone(application) });
+    let mut application = Application::clone(application);
+    application.deployment.has_agent = has_agent;
+    application.deployment.machine = machine.clone();
+    let application = Arc::new(application);
     let is_readable =
         |file: &&PathBuf| file.is_file() || !file.exists() && !file.starts_with("/proc") && !file.starts_with("/dev");
-    application.descriptions().iter().filter(is_readable).for_each(|file| drop(machine.content(file)));
+    application.deployment.descriptions().iter().filter(is_readable).for_each(|file| drop(machine.content(file)));
 
-    let outside = Outside::of_guests(plan, application.clone());
-    outside.activity().output.file = options
+    let clients = ExternalClients::of_guests(plan, application.clone());
+    clients.activity().processes.output.file = options
         .guest_logs
         .as_ref()
         .and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG), &options.status.write_errors));
     let (mut report, checkpoints) =
-        scenarios_runner::phases::run_with(scenario, seed, options, software, outside.clone());
-    let activity = std::mem::take(&mut *outside.activity());
+        scenarios_runner::phases::run_with(scenario, seed, options, software, clients.clone());
+    let activity = std::mem::take(&mut *clients.activity());
 
     report.notes.met_work = Some(activity.profile.met(&report.run.faults));
-    application.compose.assumptions.iter().for_each(|assumption| report.notes.assume(assumption.clone()));
-    if !has_agent && activity.notices.files.iter().any(|file| file.ends_with("libjvm.so")) {
+    application.deployment.compose.assumptions.iter().for_each(|assumption| report.notes.assume(assumption.clone()));
+    if !has_agent && activity.processes.notices.files.iter().any(|file| file.ends_with("libjvm.so")) {
         let text = "A run without delays of threads has no Java agent, and so no search for deadlocks.";
         report.notes.assume(reports::AssumptionKind::NotSearched.minor(text.to_owned()));
     }
 
     let mut guests = Guests::default();
     (guests.instances, guests.notices) =
-        (own.instances, activity.notices.texts(activity.ending.as_ref().is_some_and(Ending::is_failure)));
-    (guests.has_forced_switch, guests.events) = (activity.notices.has_forced_switch, activity.events);
+        (own.instances, activity.processes.notices.texts(activity.ending.as_ref().is_some_and(Ending::is_failure)));
+    (guests.has_forced_switch, guests.events) =
+        (activity.processes.notices.has_forced_switch, activity.processes.events);
     // Such a run is not stored.
     if !options.without_observations {
-        guests.inputs = application.inputs(&activity.notices.files);
+        guests.inputs = application.inputs(&activity.processes.notices.files);
     }
-    let log = activity.output.finish(&mut guests);
+    let log = activity.processes.output.finish(&mut guests);
     report.run.guests = Some(guests);
 
     let mut conversations = Conversations::new();
-    for (ends, counts) in &activity.conversations {
-        let (Some(client), Some(server)) = (&application.members[ends.0].service, &application.members[ends.1].service)
+    for (ends, counts) in &activity.processes.conversations {
+        let (Some(client), Some(server)) =
+            (&application.deployment.members[ends.0].service, &application.deployment.members[ends.1].service)
         else {
             continue;
         };
@@ -88,9 +95,12 @@ pub fn run(
         );
         *sums = [sums[0] + counts[0], sums[1] + counts[1]];
     }
-    let service = |index: usize| application.members[index].service.clone();
-    let of_http =
-        activity.http_conversations.iter().filter_map(|(client, server)| service(*client).zip(service(*server)));
+    let service = |index: usize| application.deployment.members[index].service.clone();
+    let of_http = activity
+        .processes
+        .http_conversations
+        .iter()
+        .filter_map(|(client, server)| service(*client).zip(service(*server)));
     Finished {
         http_conversations: of_http.collect(),
         topics: activity.topics,

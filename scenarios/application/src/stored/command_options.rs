@@ -3,8 +3,9 @@
 use super::envelope::{self, Format, GoalData};
 use super::old_formats;
 use super::recording::MAX_SIZE;
-use crate::{Date, Goal, MAX_TIME_LIMIT};
+use crate::{Goal, MAX_TIME_LIMIT};
 use scenarios_file::MAX_INSTANCES;
+use scenarios_system::date::Date;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 

@@ -3,10 +3,10 @@
 //! A script takes the place of the user's check, and prints each row as an INSERT statement. A database's files cannot
 //! be searched directly, because they also contain deleted rows and aborted transactions.
 
-use super::container::Container;
-use super::member::{Member, Role};
 use regex_lite::Regex;
 use scenarios_program::shell::quote;
+use scenarios_system::services::container::Container;
+use scenarios_system::{Member, Role};
 use std::fmt::Write;
 use std::sync::LazyLock;
 
@@ -31,93 +31,91 @@ enum Server {
     Mysql,
 }
 
-impl Member {
-    fn variable(&self, names: &[&str]) -> Option<&str> {
-        let value = |name: &&str| self.environment.iter().find(|(own, _)| own == name);
-        names.iter().find_map(value).map(|(_, value)| value.as_str())
-    }
+fn variable<'a>(member: &'a Member, names: &[&str]) -> Option<&'a str> {
+    let value = |name: &&str| member.environment.iter().find(|(own, _)| own == name);
+    names.iter().find_map(value).map(|(_, value)| value.as_str())
+}
 
-    fn server(&self) -> Option<Server> {
-        // The entry scripts of the official images start their server if the command has only options.
-        let has_only_options =
-            self.container.is_some() && self.command.get(1).is_some_and(|word| word.starts_with('-'));
-        let is_of_image = has_only_options && self.command[0].ends_with("entrypoint.sh");
-        let line = self.command.join(" ");
-        match SERVER.captures(&line).and_then(|found| Some(found.get(1).or(found.get(2))?.as_str())) {
-            _ if self.role != Role::Service => None,
-            Some("postgres") => Some(Server::Postgres),
-            Some(_) => Some(Server::Mysql),
-            None if is_of_image && self.variable(&["PGDATA"]).is_some() => Some(Server::Postgres),
-            None if is_of_image && self.variable(&["MYSQL_MAJOR", "MARIADB_VERSION"]).is_some() => Some(Server::Mysql),
-            None => None,
-        }
+fn server_of(member: &Member) -> Option<Server> {
+    // The entry scripts of the official images start their server if the command has only options.
+    let has_only_options =
+        member.container.is_some() && member.command.get(1).is_some_and(|word| word.starts_with('-'));
+    let is_of_image = has_only_options && member.command[0].ends_with("entrypoint.sh");
+    let line = member.command.join(" ");
+    match SERVER.captures(&line).and_then(|found| Some(found.get(1).or(found.get(2))?.as_str())) {
+        _ if member.role != Role::Service => None,
+        Some("postgres") => Some(Server::Postgres),
+        Some(_) => Some(Server::Mysql),
+        None if is_of_image && variable(member, &["PGDATA"]).is_some() => Some(Server::Postgres),
+        None if is_of_image && variable(member, &["MYSQL_MAJOR", "MARIADB_VERSION"]).is_some() => Some(Server::Mysql),
+        None => None,
     }
+}
 
-    pub(crate) fn has_readable_tables(&self) -> bool {
-        self.server().is_some()
-    }
+pub(crate) fn has_readable_tables(member: &Member) -> bool {
+    server_of(member).is_some()
+}
 
-    /// The command that prints this server's rows, and its password. The command reads that from `$password`.
-    fn dump_command(&self, server: Server) -> (String, &str) {
-        let host = quote(&self.name);
-        match server {
-            Server::Postgres => {
-                let port = self.port.or_else(|| self.variable(&["PGPORT"])?.parse().ok()).unwrap_or(5432);
-                let dump =
-                    format!("PGPASSWORD=$password pg_dumpall --data-only --inserts --no-password -h {host} -p {port}");
-                let command = match self.variable(&["POSTGRES_USER", "POSTGRESQL_USERNAME", "PGUSER"]) {
-                    Some(user) => format!("{dump} -U {}", quote(user)),
-                    None if self.container.is_some() => format!("{dump} -U postgres"),
-                    // Without --username, initdb names the superuser after the system's user.
-                    None => format!("{dump} || {dump} -U postgres"),
-                };
-                let password = self.variable(&["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD", "PGPASSWORD"]);
-                (command, password.unwrap_or_default())
-            }
-            Server::Mysql => {
-                let own = self.variable(&["MYSQL_USER", "MARIADB_USER"]);
-                let own = own.zip(self.variable(&["MYSQL_PASSWORD", "MARIADB_PASSWORD"]));
-                let root = self.variable(&["MYSQL_ROOT_PASSWORD", "MARIADB_ROOT_PASSWORD"]);
-                let (user, password) = root.map(|password| ("root", password)).or(own).unwrap_or(("root", ""));
-                let command = format!(
-                    "MYSQL_PWD=$password $(command -v mariadb-dump || echo mysqldump) --all-databases --no-create-info \
-                     --skip-extended-insert --skip-lock-tables --no-tablespaces --hex-blob --protocol tcp \
-                     -h {host} -P {} -u {}",
-                    self.port.unwrap_or(3306),
-                    quote(user)
-                );
-                (command, password)
-            }
-        }
-    }
-
-    /// The check that prints the tables of these members. If a database runs from an image, so does the check, because
-    /// that image has the tools of the right version.
-    pub fn of_table_dump(members: &[Member]) -> Member {
-        let mut script = SQLITE.to_owned();
-        let mut environment = Vec::new();
-        let mut others = String::new();
-        for (index, member) in members.iter().enumerate() {
-            let Some(server) = member.server() else {
-                let _ = write!(others, " \"$KAFKA_TRIAL_HOSTS\"/{}", quote(&member.name));
-                continue;
+/// The command that prints this server's rows, and its password. The command reads that from `$password`.
+fn dump_command(member: &Member, server: Server) -> (String, &str) {
+    let host = quote(&member.name);
+    match server {
+        Server::Postgres => {
+            let port = member.port.or_else(|| variable(member, &["PGPORT"])?.parse().ok()).unwrap_or(5432);
+            let dump =
+                format!("PGPASSWORD=$password pg_dumpall --data-only --inserts --no-password -h {host} -p {port}");
+            let command = match variable(member, &["POSTGRES_USER", "POSTGRESQL_USERNAME", "PGUSER"]) {
+                Some(user) => format!("{dump} -U {}", quote(user)),
+                None if member.container.is_some() => format!("{dump} -U postgres"),
+                // Without --username, initdb names the superuser after the system's user.
+                None => format!("{dump} || {dump} -U postgres"),
             };
-            let (command, password) = member.dump_command(server);
-            let _ = writeln!(script, "password=$PASSWORD_{index}; {command} || exit");
-            environment.push((format!("PASSWORD_{index}"), password.to_owned()));
+            let password = variable(member, &["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD", "PGPASSWORD"]);
+            (command, password.unwrap_or_default())
         }
-        let _ = writeln!(script, "dump_sqlite /dev/null{others}");
-
-        let image = members.iter().find(|member| member.server().is_some() && member.container.is_some());
-        environment.extend(image.and_then(|member| Some(("PATH".to_owned(), member.variable(&["PATH"])?.to_owned()))));
-        let container = image.and_then(|member| member.container.as_ref()).map(|own| Container {
-            images: own.images.clone(),
-            resolved: own.resolved.clone(),
-            folder: Some("/".to_owned()),
-            ..Container::default()
-        });
-        Member { environment, container, ..Member::of_check(&script) }
+        Server::Mysql => {
+            let own = variable(member, &["MYSQL_USER", "MARIADB_USER"]);
+            let own = own.zip(variable(member, &["MYSQL_PASSWORD", "MARIADB_PASSWORD"]));
+            let root = variable(member, &["MYSQL_ROOT_PASSWORD", "MARIADB_ROOT_PASSWORD"]);
+            let (user, password) = root.map(|password| ("root", password)).or(own).unwrap_or(("root", ""));
+            let command = format!(
+                "MYSQL_PWD=$password $(command -v mariadb-dump || echo mysqldump) --all-databases --no-create-info \
+                 --skip-extended-insert --skip-lock-tables --no-tablespaces --hex-blob --protocol tcp \
+                 -h {host} -P {} -u {}",
+                member.port.unwrap_or(3306),
+                quote(user)
+            );
+            (command, password)
+        }
     }
+}
+
+/// The check that prints the tables of these members. If a database runs from an image, so does the check, because
+/// that image has the tools of the right version.
+pub fn table_dump(members: &[Member]) -> Member {
+    let mut script = SQLITE.to_owned();
+    let mut environment = Vec::new();
+    let mut others = String::new();
+    for (index, member) in members.iter().enumerate() {
+        let Some(server) = server_of(member) else {
+            let _ = write!(others, " \"$KAFKA_TRIAL_HOSTS\"/{}", quote(&member.name));
+            continue;
+        };
+        let (command, password) = dump_command(member, server);
+        let _ = writeln!(script, "password=$PASSWORD_{index}; {command} || exit");
+        environment.push((format!("PASSWORD_{index}"), password.to_owned()));
+    }
+    let _ = writeln!(script, "dump_sqlite /dev/null{others}");
+
+    let image = members.iter().find(|member| server_of(member).is_some() && member.container.is_some());
+    environment.extend(image.and_then(|member| Some(("PATH".to_owned(), variable(member, &["PATH"])?.to_owned()))));
+    let container = image.and_then(|member| member.container.as_ref()).map(|own| Container {
+        images: own.images.clone(),
+        resolved: own.resolved.clone(),
+        folder: Some("/".to_owned()),
+        ..Container::default()
+    });
+    Member { environment, container, ..Member::of_check(&script) }
 }
 
 /// Calls `found` with the table and the bytes of each row in the script's output. Binary values are decoded.
@@ -174,11 +172,11 @@ fn with_decoded_binaries(mut row: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::services::member::in_shell;
+    use scenarios_system::services::member::in_shell;
 
     #[test]
     fn a_server_is_recognized_by_its_program_and_not_by_an_argument() {
-        let server = |command: Vec<String>| Member { command, role: Role::Service, ..Member::default() }.server();
+        let server = |command: Vec<String>| server_of(&Member { command, role: Role::Service, ..Member::default() });
         let words = |line: &str| line.split(' ').map(str::to_owned).collect();
         assert_eq!(server(in_shell("/usr/bin/postgres -D db")), Some(Server::Postgres));
         assert_eq!(server(words("docker-entrypoint.sh mariadbd")), Some(Server::Mysql));

@@ -3,11 +3,11 @@
 use super::copies::Shortfall;
 use super::requirements::{RESULTS_COMPLETE, RESULTS_ONCE};
 use crate::activity::client_settings::Risk;
-use crate::activity::frequent_timers::Frequent;
 use crate::activity::progress::{Hang, LastStart, Missing, Overdue};
-use crate::{Activity, Ending, Judged, Outside, Seen, Stop};
+use crate::{Activity, Ending, ExternalClients, Judged, Seen, Stop};
 use checker::{OpKind, Outcome};
 use reports::text::{counted, moment};
+use scenarios_system::log::frequent_timers::Frequent;
 
 /// Frequent wakeups for this many seconds are worth a line even if the application has caught up.
 const NOTICEABLE_SECONDS: u64 = 10;
@@ -25,7 +25,7 @@ fn has_deleted_output(seen: &Seen<'_>) -> bool {
     })
 }
 
-impl Outside {
+impl ExternalClients {
     /// What its last start has shown about an application that stood still. `None` if only a loss is left, or nothing.
     pub(crate) fn hang(&self, activity: &Activity, start: &LastStart, short: Option<&Shortfall>) -> Option<String> {
         let missing = match short {
@@ -52,7 +52,8 @@ impl Outside {
 
     /// A sentence about the process that has woken up very often for the longest time, if for `least_seconds` or more.
     fn frequent_wakeups(&self, activity: &Activity, least_seconds: u64) -> Option<String> {
-        let frequent = activity.wakeups.most_frequent().filter(|frequent| frequent.seconds >= least_seconds)?;
+        let frequent =
+            activity.processes.wakeups.most_frequent().filter(|frequent| frequent.seconds >= least_seconds)?;
         let Frequent { instance, seconds, per_second } = frequent;
         let who = self.who(instance);
         Some(format!(
@@ -105,7 +106,7 @@ impl Outside {
         lines.extend(self.frequent_wakeups(activity, if is_behind { 1 } else { NOTICEABLE_SECONDS }));
 
         let instances = self.application.as_ref().map_or(0, |application| application.options.instances as usize);
-        lines.extend(activity.output.frequent_error(instances).map(|(line, count, instance)| {
+        lines.extend(activity.processes.output.frequent_error(instances).map(|(line, count, instance)| {
             let who = self.who(instance);
             let line = broker_types::OneLine(&line);
             match count {

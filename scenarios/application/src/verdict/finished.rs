@@ -4,13 +4,12 @@ use crate::input::sightings::Fate;
 use crate::{Profile, Recording};
 use broker_wire::ApiKey;
 use reports::RunReport;
+use scenarios_system::brokers::BrokerRun;
+use scenarios_system::log::Conversations;
 use sim::trace::Checkpoint;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tempfile::NamedTempFile;
-
-/// For each service and another one that it has connected to, the number of messages that it sent, and that it got.
-pub type Conversations = BTreeMap<(String, String), [u64; 2]>;
 
 pub struct Finished {
     pub report: RunReport,
@@ -37,6 +36,12 @@ pub struct Finished {
     pub given_up: Duration,
     /// It has recorded what the guests saw.
     pub machine: scenarios_host::machine::Machine,
+}
+
+impl From<BrokerRun> for Finished {
+    fn from(BrokerRun { report, checkpoints, log }: BrokerRun) -> Self {
+        Finished { log, ..(report, checkpoints).into() }
+    }
 }
 
 impl From<(RunReport, Vec<Checkpoint>)> for Finished {

@@ -1,6 +1,7 @@
 //! The checks of an application, and the explanations of its failures.
 
 mod copies;
+pub mod databases;
 mod diagnosis;
 pub(crate) mod finished;
 mod requirements;

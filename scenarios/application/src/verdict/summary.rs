@@ -1,17 +1,19 @@
 //! The verdict on outside clients and their command.
 
 use super::copies::{Due, Shortfall};
+use super::databases::has_readable_tables;
 use super::requirements::{COPIES_COMPLETE, RESULTS_COMPLETE};
 use super::{RESULT, results, same_result, user_check};
 use crate::input::sightings::Fate;
 use crate::{Activity, Ending, Judged, Seen};
-use crate::{Exit, Outside, Stop};
+use crate::{ExternalClients, Stop};
 use checker::RequirementKind::Application;
 use checker::{CheckResult, Reason, Requirement};
 use reports::impact::Kind;
 use reports::text::{counted, list, moment};
 use reports::{Assumption, AssumptionKind};
 use scenarios_runner::phases::NOT_REPEATABLE;
+use scenarios_system::Exit;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -34,7 +36,7 @@ fn doubt(seen: &Seen<'_>, cluster_failed: bool) -> Option<&'static str> {
     }
 }
 
-impl Outside {
+impl ExternalClients {
     pub(crate) fn verdict(&self, seen: &Seen<'_>, cluster_failed: bool) -> Judged {
         let goal = &self.plan.goal;
         let mut judged = self.run_checks(seen, cluster_failed);
@@ -75,11 +77,12 @@ impl Outside {
         let (mut activity, goal, doubt) = (self.activity(), &self.plan.goal, doubt(seen, cluster_failed));
         let mut judged =
             Judged { lines: self.opening(&activity), entries: seen.replaced_records(), ..Judged::default() };
-        activity.assertions.judge(&|index| self.who(index), &mut judged);
+        activity.processes.assertions.judge(&|index| self.who(index), &mut judged);
         let Some(ending) = &activity.ending.clone() else { return judged };
 
         // How the run has ended decides how much of the result is due.
-        let (failed, gap, notices) = (self.failure(&activity, ending), self.gap(&activity, ending), &activity.notices);
+        let (failed, gap, notices) =
+            (self.failure(&activity, ending), self.gap(&activity, ending), &activity.processes.notices);
         let due = match ending {
             _ if notices.failure.is_some() || activity.unfed > 0 => Due::None,
             Ending::Stopped(Stop::CaughtUp) => Due::Committed,
@@ -170,7 +173,7 @@ impl Outside {
         let Some(Ok(expected)) = &goal.expected else { return fate };
         let Some(identifiers) = &self.identifiers else { return fate };
         judged.assumptions.extend(self.unread_servers(activity));
-        match (&fate, activity.notices.own_gaps()) {
+        match (&fate, activity.processes.notices.own_gaps()) {
             (Err(why), _) => judged.requirements.add(Application.missing(RESULTS_COMPLETE, why)),
             (Ok(fate), Some(gap)) if !expected.is_complete(fate) => {
                 let why = format!("results are missing, and the simulation may be why: {gap}");
@@ -183,9 +186,13 @@ impl Outside {
 
     /// Names the servers that may keep results, and whose protocol and tables are unknown.
     fn unread_servers(&self, activity: &Activity) -> Option<Assumption> {
-        let unknown = activity.conversations.keys().filter(|pair| !activity.http_conversations.contains(*pair));
+        let unknown = activity
+            .processes
+            .conversations
+            .keys()
+            .filter(|pair| !activity.processes.http_conversations.contains(*pair));
         let servers = unknown.filter_map(|(_, server)| self.members().get(*server));
-        let unread = servers.filter(|server| !server.has_readable_tables()).filter_map(|server| server.service.clone());
+        let unread = servers.filter(|server| !has_readable_tables(server)).filter_map(|server| server.service.clone());
         let names = Vec::from_iter(BTreeSet::from_iter(unread));
         let text = format!("What the application stores in {} is not checked; that needs --check.", list(&names));
         (!names.is_empty()).then(|| AssumptionKind::NotSearched.decisive(text))
@@ -204,8 +211,8 @@ impl Outside {
     /// The sentences about what happened while the clients worked.
     fn opening(&self, activity: &Activity) -> Vec<String> {
         let mut lines = Vec::from_iter(activity.clients());
-        lines.extend(activity.notices.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
-        lines.extend(activity.notices.refused.iter().map(|why| format!("A client {why}.")));
+        lines.extend(activity.processes.notices.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
+        lines.extend(activity.processes.notices.refused.iter().map(|why| format!("A client {why}.")));
 
         if let Some(((at, instance, exit), later)) = activity.survived.split_first() {
             let at = moment(Duration::from_nanos(at.0));
@@ -227,7 +234,7 @@ impl Outside {
     /// How the command has failed.
     fn failure(&self, activity: &Activity, ending: &Ending) -> Option<String> {
         match ending {
-            _ if self.is_system() && activity.notices.failure.is_some() => None,
+            _ if self.is_system() && activity.processes.notices.failure.is_some() => None,
             Ending::Exited(exit) if ending.is_failure() => {
                 Some(format!("{} {}", self.who(activity.instance), exit.phrase()))
             }
@@ -243,7 +250,7 @@ impl Outside {
 
     /// Why the run cannot pass, whatever its checks find.
     fn gap(&self, activity: &Activity, ending: &Ending) -> Option<String> {
-        let (notices, goal, has_command) = (&activity.notices, &self.plan.goal, self.plan.has_command);
+        let (notices, goal, has_command) = (&activity.processes.notices, &self.plan.goal, self.plan.has_command);
         let of_input = |count: usize| format!("{} of the input", counted(count as u64, "record"));
         Some(match ending {
             _ if let Some(failure) = &notices.failure => failure.to_string(),
@@ -279,7 +286,7 @@ impl Outside {
         is_excused: bool,
         judged: &mut Judged,
     ) {
-        let (notices, has_exited) = (&activity.notices, matches!(activity.ending, Some(Ending::Exited(_))));
+        let (notices, has_exited) = (&activity.processes.notices, matches!(activity.ending, Some(Ending::Exited(_))));
         let is_unjudged = is_excused || notices.failure.is_some();
         let unheard = match (&activity.ending, activity.has_connected) {
             _ if is_unjudged || !activity.clients.is_empty() || self.is_system() && has_exited => None,
@@ -294,7 +301,7 @@ impl Outside {
         let refused = |what: String| format!("The simulation refused a call of the command: {what}");
         let (cause, others) = (notices.cause().map(refused), notices.others(failed.is_some()).map(refused));
         let instance = notices.failed_instance.or((has_exited || !self.is_system()).then_some(activity.instance));
-        let last = instance.and_then(|index| activity.output.last_line(index));
+        let last = instance.and_then(|index| activity.processes.output.last_line(index));
         // What a command prints after our own restart says nothing about its earlier hang.
         let restart = if has_exited || is_unjudged { None } else { activity.last_start.as_ref() };
         let last = last.filter(|line| restart.is_none_or(|restart| line.at < restart.at));
@@ -302,8 +309,9 @@ impl Outside {
 
         // Summaries have only the first line of the evidence.
         let has_failed_at_start = self.has_failed_at_start(activity);
-        let output = if has_failed_at_start { activity.output.text(activity.instance) } else { String::new() };
-        let (error_line, own_error) = crate::activity::error_lines::at_start(&output).unzip();
+        let output =
+            if has_failed_at_start { activity.processes.output.text(activity.instance) } else { String::new() };
+        let (error_line, own_error) = scenarios_system::log::error_lines::at_start(&output).unzip();
         quoted.extend(error_line.map(str::to_owned));
         let last = last.filter(|line| Some(line.text.trim()) != error_line);
         let last = last.map(|line| format!("its last output, at {}: {}", moment(line.at), line.text));
@@ -326,7 +334,7 @@ impl Outside {
                 let advice = unheard.or(hint).or(restart);
                 let what = [Some(what), own_error, cause, advice].into_iter().flatten().collect::<Vec<_>>().join(". ");
                 if activity.clients.is_empty() {
-                    let lacks = notices.lacks(&activity.output.text(activity.instance));
+                    let lacks = notices.lacks(&activity.processes.output.text(activity.instance));
                     judged.lines.extend(lacks.map(|what| format!("Before the command failed, {what}.")));
                 }
                 let mut proof = checker::Proof::from([what].into_iter().chain(last).collect::<Vec<_>>());

@@ -1,11 +1,12 @@
 //! The user's own check: when it runs, and what its result means.
 
 use crate::activity::Outcome;
-use crate::{Activity, Exit, Goal, Judged, Order, Output};
+use crate::{Activity, Goal, Judged, Order, Output};
 use checker::CheckResult;
 use reports::guests::CHECK_PASSED;
 use reports::text::{counted, moment};
 use scenarios_runner::cluster::mailbox::BridgeMailbox;
+use scenarios_system::Exit;
 use sim::SimTime;
 use std::time::Duration;
 
@@ -120,7 +121,9 @@ impl Check {
     }
 
     fn conclude(&mut self, now: SimTime, exit: Option<Exit>, activity: &mut Activity) {
-        let output = crate::plain_text(&String::from_utf8_lossy(&activity.check_output)).into_owned();
+        let output =
+            scenarios_system::log::printed_output::plain_text(&String::from_utf8_lossy(&activity.check_output))
+                .into_owned();
         let lines = output.lines().map(str::trim_end).filter(|line| !line.is_empty()).rev().take(SHOWN.0);
         let mut lines: Vec<String> = lines
             .map(|line| format!("{line:.*}{}", SHOWN.1, if line.chars().count() > SHOWN.1 { "…" } else { "" }))
@@ -151,7 +154,7 @@ pub(crate) fn judge(activity: &Activity, doubt: Option<&str>, out: &mut Judged) 
         }
     };
 
-    match (exit, activity.notices.own_gaps()) {
+    match (exit, activity.processes.notices.own_gaps()) {
         (None, _) => out.requirements.add(unchecked(format!("the check did not end within {CHECK_TIME:?}{}", last(1)))),
         (Some(Exit::Code(0)), _) => {
             check.opportunity(1);

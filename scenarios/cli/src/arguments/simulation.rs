@@ -44,7 +44,7 @@ pub(crate) struct HostArgs {
     /// The simulated date for the run and its setup commands: `2026-03-01`, `2026-03-01T23:59:00Z`. Default: the latest
     /// timestamp in the input, or noon UTC on 2026-01-01.
     #[arg(long)]
-    pub(crate) date: Option<scenarios_application::Date>,
+    pub(crate) date: Option<scenarios_system::date::Date>,
 }
 
 impl HostArgs {

@@ -50,7 +50,7 @@ pub(super) fn of_file(path: &Path, args: &ApplicationArgs) -> Result<InputKind> 
 
 /// Runs the application without input. It has nothing to write then, so it asks only for the topics that it reads.
 pub(super) fn subscribed_topic(mut application: Application, mut scenario: Scenario) -> Result<String> {
-    application.options.time_limit = if application.system.is_some() { 10 * SUBSCRIBING } else { SUBSCRIBING };
+    application.options.time_limit = if application.deployment.file.is_some() { 10 * SUBSCRIBING } else { SUBSCRIBING };
     application.add_defaults(&mut scenario);
     let spec = RunSpec { clients: ClientSpec::Simulated(application.into()), ..RunSpec::new("", scenario, 0) };
     let run = spec.try_run(&Options { without_observations: true, ..Options::default() }, &|_| {});

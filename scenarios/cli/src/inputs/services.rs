@@ -2,11 +2,13 @@
 //! services.
 
 use crate::arguments::ProgramArgs;
-use scenarios_application::simulated::{Choice, Compose, Member, Plan, Resolved, read_system, resolve, resolve_images};
 use scenarios_file::CreatedTopic;
 use scenarios_host::machine::Place;
 use scenarios_host::machine::bundle::Bundle;
 use scenarios_program::{Error, Result};
+use scenarios_system::compose::{Choice, Plan, Resolved, resolve};
+use scenarios_system::system_file::read_system;
+use scenarios_system::{Compose, Member, resolve_images};
 use sim_guest::RealFiles;
 use std::path::Path;
 

@@ -3,12 +3,14 @@
 use crate::arguments::{BrokerArgs, SettingArgs};
 use broker_types::OneLine;
 use scenarios_apache::{Apache, Unavailable};
-use scenarios_application::simulated::{Application, brokers, resolve};
+use scenarios_application::simulated::Application;
 use scenarios_campaign::sources::objections;
 use scenarios_file::{Bytes, Config, KafkaVersion, MAX_FILE_BYTES, Overrides, Scenario, Software, Tuning};
 use scenarios_host::machine::Machine;
 use scenarios_program::{Error, Result};
 use scenarios_runner::phases::MAX_MEMORY;
+use scenarios_system::brokers;
+use scenarios_system::compose::resolve;
 use std::path::Path;
 use std::time::Duration;
 
@@ -35,7 +37,8 @@ impl Settings {
 
     /// Like [`Self::read_for`], with the replication of production unless the user states other values.
     pub(crate) fn read_for_hunt(args: &SettingArgs, application: Option<&Application>) -> Result<Self> {
-        let has_compose_brokers = application.is_some_and(|application| application.compose.cluster.is_some());
+        let has_compose_brokers =
+            application.is_some_and(|application| application.deployment.compose.cluster.is_some());
         Self::read_into(Overrides::for_hunt(usize::from(has_compose_brokers)), args, application)
     }
 
@@ -48,7 +51,7 @@ impl Settings {
         ])?;
         add_assignments(&mut overrides, args)?;
         let mut flags = Vec::from_iter(args.set.iter().flat_map(|assignment| ["--set".to_owned(), assignment.clone()]));
-        overrides.add_topics(application.map_or(&[], |application| &application.compose.topics));
+        overrides.add_topics(application.map_or(&[], |application| &application.deployment.compose.topics));
         for name in add_files(&mut overrides, args, application, &|source, notes| print("note", source, notes))? {
             flags.extend(["--config".to_owned(), if name.starts_with('-') { format!("./{name}") } else { name }]);
         }
@@ -197,8 +200,8 @@ fn add_files(
     application: Option<&Application>,
     show: &dyn Fn(&str, &[String]),
 ) -> Result<Vec<String>> {
-    let of_compose =
-        application.and_then(|application| application.options.system.clone().zip(application.compose.cluster.clone()));
+    let of_compose = application
+        .and_then(|application| application.options.system.clone().zip(application.deployment.compose.cluster.clone()));
     let mut files = Vec::from_iter(of_compose.map(|(name, text)| (name, text.into_bytes())));
     let names: Vec<String> = args.config.iter().map(|path| path.display().to_string()).collect();
     let mut project = Vec::new();

@@ -6,14 +6,15 @@ use super::real_time_application::{check_topics, healthy, replace_workloads};
 use super::selection::load_scenario_for;
 use crate::arguments::{ApplicationArgs, Common, Expectation, ProgramArgs, SimulationArgs};
 use broker_security::{TestListener, TestUser};
-use scenarios_application::simulated::{
-    Application, CommandOptions, Compose, ContainerFlags, Member, Role, learn_env_file,
-};
-use scenarios_application::{Date, Goal, Guarantee, Identifiers, Requests};
+use scenarios_application::simulated::{Application, CommandOptions, ContainerFlags};
+use scenarios_application::verdict::databases::table_dump;
+use scenarios_application::{Goal, Guarantee, Identifiers, Requests};
 use scenarios_file::{Action, ClientKind, Loaded, Scenario};
 use scenarios_host::machine::Machine;
 use scenarios_host::machine::bundle::Bundle;
 use scenarios_program::{Error, Result};
+use scenarios_system::compose::learn_env_file;
+use scenarios_system::{Compose, Deployment, Member, Role};
 use std::ffi::OsString;
 use std::path::Path;
 use std::sync::Arc;
@@ -89,7 +90,7 @@ fn add_default_check(members: &mut Vec<Member>, goal: &mut Goal) -> Result<()> {
             return Err(Error::usage("beside a check of your own, this --expect needs --copies"));
         }
         (true, _) => goal.follows_input = false,
-        (false, true) => members.push(Member::of_table_dump(members)),
+        (false, true) => members.push(table_dump(members)),
         (false, false) if goal.requests.is_some() || goal.guarantee.is_some() => {
             return Err(Error::usage(NO_IDENTIFIER));
         }
@@ -112,7 +113,7 @@ fn with_input(
     let mut copy_flags = copy_flags(args);
     copy_flags.extend(programs.no_file_flags.then(|| ProgramArgs::COMPLETE.to_owned()));
     let options = CommandOptions {
-        date: hosts.date.unwrap_or(Date::default_for(goal.feed.as_ref())),
+        date: hosts.date.unwrap_or(goal.default_date()),
         instances: hosts.instances.unwrap_or(1),
         topics: args.topic.clone(),
         goal,
@@ -131,7 +132,8 @@ fn with_input(
 
 /// The scenario has the settings of the Compose file by now, so the line that repeats a run must not apply them again.
 pub(crate) fn mark_complete(application: &mut Application) {
-    let has_settings = application.compose.cluster.take().is_some() || !application.compose.topics.is_empty();
+    let has_settings =
+        application.deployment.compose.cluster.take().is_some() || !application.deployment.compose.topics.is_empty();
     if has_settings && !application.options.copy_flags.iter().any(|flag| flag == ProgramArgs::COMPLETE) {
         application.options.copy_flags.push(ProgramArgs::COMPLETE.to_owned());
     }
@@ -178,22 +180,17 @@ pub(crate) fn with_options(
     for folder in [Path::new(".")].into_iter().chain(programs.file().and_then(|file| Path::new(file).parent())) {
         learn_env_file(folder);
     }
-    let application = Application {
-        command,
+    let deployment = Deployment {
         members,
         compose,
-        system: programs.file().map(|file| folder.join(file).canonicalize().unwrap_or(folder.join(file))),
-        prepared: None,
-        has_agent: false,
-        machine: Machine::default(),
+        file: programs.file().map(|file| folder.join(file).canonicalize().unwrap_or(folder.join(file))),
         environment: environment(),
         folder: folder.into(),
         passwords: users.iter().map(|user| user.password.clone()).collect(),
-        options,
-        signal: Arc::default(),
+        ..Deployment::default()
     };
-    application.register_secrets();
-    Ok(application)
+    deployment.register_secrets();
+    Ok(Application { command, deployment, options, signal: Arc::default() })
 }
 
 /// The variables of this process that guests get.
@@ -205,9 +202,10 @@ pub(crate) fn environment() -> Vec<(OsString, OsString)> {
 
 /// Runs the setups of its services.
 pub(crate) fn set_up(mut application: Application, machine: &Machine) -> Result<Application> {
-    application.register_secrets();
+    application.deployment.register_secrets();
     application
-        .set_up(machine)
+        .deployment
+        .set_up(machine, application.options.date)
         .map_err(|error| Error::Machine(format!("cannot keep the result of the setup: {error}")))?;
     Ok(application)
 }
@@ -241,12 +239,14 @@ pub(crate) fn adapt(scenario: &mut Scenario, named: &str, application: &Applicat
 
 /// Refuses a scenario that names a service or an instance which the application lacks.
 pub(crate) fn check_services(scenario: &Scenario, named: &str, application: &Application) -> Result<()> {
-    let count = |name: &str| application.members.iter().filter(|member| member.is_called(name)).count() as u32;
-    let mut known: Vec<&str> = application.members.iter().filter_map(|member| member.service.as_deref()).collect();
+    let count =
+        |name: &str| application.deployment.members.iter().filter(|member| member.is_called(name)).count() as u32;
+    let mut known: Vec<&str> =
+        application.deployment.members.iter().filter_map(|member| member.service.as_deref()).collect();
     known.dedup();
     let has_images = |name: Option<&str>| {
         let is_meant = |member: &&Member| name.map_or(member.role != Role::Check, |name| member.is_called(name));
-        application.members.iter().filter(is_meant).all(|member| member.image().is_some())
+        application.deployment.members.iter().filter(is_meant).all(|member| member.image().is_some())
     };
 
     for (number, step) in (1..).zip(&scenario.steps) {

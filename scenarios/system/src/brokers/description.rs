@@ -1,9 +1,11 @@
 //! Reads the file of `--kafka`, and learns the rest from one run without faults.
 
-use super::super::application::{Compose, RUNS};
-use super::super::{Application, CommandOptions, Member, Plan, Role, learn_env_file, resolve, resolve_images, system};
-use super::SystemNodes;
-use crate::Finished;
+use super::{BrokerRun, SystemNodes};
+use crate::compose::{Plan, learn_env_file, resolve};
+use crate::date::Date;
+use crate::deployment::RUNS;
+use crate::log::printed_output::plain_text;
+use crate::{Compose, Deployment, Member, Role, resolve_images, system_file};
 use broker_types::lean::LeanSet;
 use broker_wire::ApiKey;
 use checker::Verdict;
@@ -81,24 +83,20 @@ pub fn describe(given: &str) -> Result<Software, String> {
     resolve_images(&mut members, &Vec::from_iter(images))?;
 
     let inherited = std::env::vars_os().filter(|(name, _)| INHERITED.iter().any(|known| name == known));
-    let mut application = Application {
-        command: Vec::new(),
+    let mut deployment = Deployment {
         members,
         compose,
-        prepared: None,
         environment: sim_guest::environment(inherited),
         folder: path.parent().unwrap_or(&path).into(),
-        system: Some(path),
-        passwords: Vec::new(),
-        options: CommandOptions::default(),
-        has_agent: false,
-        machine: Machine::default(),
-        signal: Arc::default(),
+        file: Some(path),
+        ..Deployment::default()
     };
-    application.register_secrets();
-    application.set_up(&Machine::default()).map_err(|error| format!("cannot keep the result of the setup: {error}"))?;
-    system.services = EncodedServices(serde_json::to_string(&application).map_err(|error| error.to_string())?);
-    Ok(software(with_first_run(system, &application)?))
+    deployment.register_secrets();
+    deployment
+        .set_up(&Machine::default(), Date::default_for(None))
+        .map_err(|error| format!("cannot keep the result of the setup: {error}"))?;
+    system.services = EncodedServices(serde_json::to_string(&deployment).map_err(|error| error.to_string())?);
+    Ok(software(with_first_run(system, &deployment)?))
 }
 
 fn software(system: BrokerSystem) -> Software {
@@ -106,7 +104,7 @@ fn software(system: BrokerSystem) -> Software {
 }
 
 fn of_system(path: &Path) -> Result<(Vec<Member>, Compose, BrokerKeys), String> {
-    let (system, keys) = system::read_brokers(path)?;
+    let (system, keys) = system_file::read_brokers(path)?;
     if system.members.iter().any(|member| member.role == Role::Check) || !system.flags.is_empty() {
         return Err("[check] and [flags] are for an application, and trial has its own clients here".to_owned());
     }
@@ -139,7 +137,7 @@ fn layout(members: &mut [Member], keys: &BrokerKeys) -> Result<BrokerSystem, Str
     let mut taken = LeanSet::new();
     for (number, text) in (1..).zip(&keys.brokers) {
         let invalid = |why: &str| format!("entry {number} of `brokers`: {why}");
-        let (name, port) = system::host_and_port(text).map_err(invalid)?;
+        let (name, port) = system_file::host_and_port(text).map_err(invalid)?;
         let is_meant = |index: &usize| host_of(&members[*index], 0).aliases.contains(&name);
         let by_name = members.iter().position(|member| member.name == name);
         let index = match (by_name, &Vec::from_iter((0..members.len()).filter(is_meant))[..]) {
@@ -182,12 +180,12 @@ fn host_of(member: &Member, port: u16) -> SystemHost {
 }
 
 /// Adds the broker's features, and which hosts talk to each other.
-fn with_first_run(system: BrokerSystem, application: &Application) -> Result<BrokerSystem, String> {
+fn with_first_run(system: BrokerSystem, deployment: &Deployment) -> Result<BrokerSystem, String> {
     let mut scenario: Scenario =
         format!("{FIRST_RUN}run.duration = '{FIRST_RUN_SECONDS}s'").parse().expect("it is valid");
     scenario.use_software(&software(system.clone()));
     let nodes = SystemNodes::new(&Arc::new(system.clone()), Machine::default());
-    let Finished { report, log, .. } = nodes.run_scenario(&scenario, 0, &Options::default());
+    let BrokerRun { report, log, .. } = nodes.run_scenario(&scenario, 0, &Options::default());
     // A violation is left to the runs that the user has asked for, which report it in full.
     if report.run.boot_failed || report.verdict == Verdict::Inconclusive {
         let file = Path::new(RUNS).join(FIRST_LOG);
@@ -207,7 +205,7 @@ fn with_first_run(system: BrokerSystem, application: &Application) -> Result<Bro
     }
 
     let inputs = report.run.guests.map(|guests| guests.inputs).unwrap_or_default();
-    let words = Vec::from_iter(application.given_words().iter().map(|word| crate::plain_text(word).into_owned()));
+    let words = Vec::from_iter(deployment.given_words().iter().map(|word| plain_text(word).into_owned()));
     let text = serde_json::json!([words, Vec::from_iter(inputs.files.values()), inputs.images]).to_string();
     Ok(BrokerSystem {
         digest: format!("{:08x}", xxhash_rust::xxh3::xxh3_64(text.as_bytes()) as u32),

@@ -12,11 +12,14 @@ mod supervisor;
 
 pub use description::describe;
 
-use super::{Application, Role};
-use crate::{ClientSetup, Conversations, Finished, Outside};
+use crate::date::Date;
+use crate::log::printed_output::Printing;
+use crate::log::{Conversations, ProcessLog, SharedLog};
+use crate::{Deployment, Role};
 use broker_env::Task;
 use broker_types::WallTime;
 use futures_util::future::LocalBoxFuture;
+use reports::RunReport;
 use reports::guests::Guests;
 use scenarios_file::{BrokerSystem, Scenario};
 use scenarios_host::machine::Machine;
@@ -30,6 +33,7 @@ use scenarios_runner::logs;
 use scenarios_runner::observers::node_failures::Failure;
 use scenarios_runner::phases::{Clients, Judged, Options, Seen, Setup, Workloads, run_with};
 use scenarios_runner::workloads::Scene;
+use sim::trace::Checkpoint;
 use sim::{HostId, World};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -38,10 +42,17 @@ use supervisor::Supervisor;
 /// The services of one run.
 pub struct SystemNodes {
     system: Arc<BrokerSystem>,
-    application: Arc<Application>,
-    /// Has their output and their assertions.
-    outside: Arc<Outside>,
+    deployment: Arc<Deployment>,
+    log: SharedLog,
     state: Mutex<State>,
+}
+
+/// What a run of a described broker leaves.
+pub struct BrokerRun {
+    pub report: RunReport,
+    pub checkpoints: Vec<Checkpoint>,
+    /// What the services have printed.
+    pub log: Vec<u8>,
 }
 
 #[derive(Default)]
@@ -57,10 +68,9 @@ struct State {
 impl SystemNodes {
     pub fn new(system: &Arc<BrokerSystem>, machine: Machine) -> Arc<Self> {
         let decoded = serde_json::from_str(&system.services.0).expect("this program has encoded them");
-        let application = Arc::new(Application { machine, ..decoded });
-        let plan = ClientSetup { max_bytes: application.options.max_bytes, ..ClientSetup::default() };
-        let outside = Outside::of_guests(plan, application.clone());
-        Arc::new(SystemNodes { system: system.clone(), application, outside, state: Mutex::default() })
+        let deployment = Arc::new(Deployment { machine, ..decoded });
+        let log = SharedLog::new(Arc::new(Mutex::new(ProcessLog::default())));
+        Arc::new(SystemNodes { system: system.clone(), deployment, log, state: Mutex::default() })
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -68,33 +78,34 @@ impl SystemNodes {
     }
 
     /// Runs a scenario with its workloads.
-    pub fn run_scenario(self: &Arc<Self>, scenario: &Scenario, seed: u64, options: &Options) -> Finished {
-        let Self { application, outside, system, .. } = &**self;
-        application.register_secrets();
-        outside.activity().output = crate::activity::printed_output::Printing::new(&application.members);
-        outside.activity().output.file = options
+    pub fn run_scenario(self: &Arc<Self>, scenario: &Scenario, seed: u64, options: &Options) -> BrokerRun {
+        let Self { deployment, system, .. } = &**self;
+        deployment.register_secrets();
+        let mut output = Printing::new(&deployment.members);
+        output.file = options
             .guest_logs
             .as_ref()
             .and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG), &options.status.write_errors));
+        self.log.with(|log| log.output = output);
         let (mut report, checkpoints) = run_with(scenario, seed, options, self.clone(), self.clone());
 
-        let activity = std::mem::take(&mut *outside.activity());
+        let processes = self.log.with(std::mem::take);
         let mut guests = Guests {
-            instances: application.members.len() as u32,
-            notices: activity.notices.texts(false),
-            has_forced_switch: activity.notices.has_forced_switch,
-            events: activity.events,
+            instances: deployment.members.len() as u32,
+            notices: processes.notices.texts(false),
+            has_forced_switch: processes.notices.has_forced_switch,
+            events: processes.events,
             ..Guests::default()
         };
         // Such a run is not stored.
         if !options.without_observations {
-            guests.inputs = application.inputs(&activity.notices.files);
+            guests.inputs = deployment.inputs(&processes.notices.files);
         }
-        let log = activity.output.finish(&mut guests);
+        let log = processes.output.finish(&mut guests);
         report.run.guests = Some(guests);
         report.run.nodes = scenario.cluster.broker_ids().map(|id| (id, system.broker(id).name.clone())).collect();
-        application.compose.assumptions.iter().for_each(|assumption| report.notes.assume(assumption.clone()));
-        Finished { log, ..(report, checkpoints).into() }
+        deployment.compose.assumptions.iter().for_each(|assumption| report.notes.assume(assumption.clone()));
+        BrokerRun { report, checkpoints, log }
     }
 }
 
@@ -125,12 +136,12 @@ impl Clients for SystemNodes {
     /// The setups have written files before this date, and nothing is known about the work of an idle broker.
     fn adapt(&self, config: &mut sim::Config) {
         let start = i64::try_from(START.as_millis()).unwrap_or(0);
-        config.clock.start = WallTime(self.application.options.date.millis.saturating_sub(start));
+        config.clock.start = WallTime(Date::default_for(None).millis.saturating_sub(start));
         config.poll_limit = None;
     }
 
     fn add_hosts(self: Arc<Self>, world: &World, scene: &Scene) -> Vec<HostId> {
-        let instances = self.application.members.iter().map(|member| {
+        let instances = self.deployment.members.iter().map(|member| {
             let of_broker = world.find(&member.name);
             Instance {
                 host: of_broker.unwrap_or_else(|| world.add_node(&member.name, Arc::new(|_, _| Box::pin(async {})))),
@@ -149,7 +160,7 @@ impl Clients for SystemNodes {
             mailbox.has_schedule = true;
         });
 
-        let supervisor = Supervisor::new(world, scene, &self.outside, hosts);
+        let supervisor = Supervisor::new(world, scene, &self.deployment, &self.log, hosts);
         supervisor.start_dependencies(&self.system);
         self.state().supervisor = Some(supervisor);
         Vec::new()
@@ -161,11 +172,11 @@ impl Clients for SystemNodes {
             let shared = &setup.scene.shared;
             self.state().versions = shared.mailbox(|mailbox| mailbox.api_versions.clone()).unwrap_or_default();
             setup.admin.go("faults of dependencies", dependency_faults::follow(world.clone(), shared.clone()));
-            self.outside.activity().conversations.clear();
+            self.log.with(|log| log.conversations.clear());
 
             let faults = Workloads.work(setup, schedule).await;
-            let name = |index: usize| self.application.members[index].name.clone();
-            let counts = self.outside.activity().conversations.clone().into_iter();
+            let name = |index: usize| self.deployment.members[index].name.clone();
+            let counts = self.log.with(|log| log.conversations.clone()).into_iter();
             self.state().conversations = counts.map(|(ends, counts)| ((name(ends.0), name(ends.1)), counts)).collect();
             faults
         })
@@ -177,9 +188,10 @@ impl Clients for SystemNodes {
 
     fn judge(&self, seen: &Seen<'_>, _cluster_failed: bool) -> Judged {
         let mut judged = Judged::default();
-        let activity = self.outside.activity();
-        activity.assertions.judge(&|index| self.application.members[index].name.clone(), &mut judged);
-        judged.gaps.extend(activity.notices.exceeded_limits());
+        self.log.with(|log| {
+            log.assertions.judge(&|index| self.deployment.members[index].name.clone(), &mut judged);
+            judged.gaps.extend(log.notices.exceeded_limits());
+        });
         let untested = [black_box::untested(&self.system), seen.ctx.untested.clone()].concat();
         judged.lines.extend(untested.iter().map(|what| format!("Not tested: {what}.")));
         judged

@@ -1,10 +1,11 @@
 //! Keeps the process of each host running, as systemd would.
 
-use super::super::host_names::Directory;
-use super::super::instance::{Process, SIGKILL, Signals};
-use super::super::setup::Prepared;
-use super::super::{Application, Arrival, Mailbox, Role, WARMING_UP, environment, take_over};
-use crate::{Exit, Outside};
+use crate::log::SharedLog;
+use crate::processes::environment;
+use crate::processes::host_names::Directory;
+use crate::processes::process::{Event, Owner, Process, SIGKILL, Signals};
+use crate::services::member::WARMING_UP;
+use crate::{Deployment, Exit, Role};
 use broker_env::SharedEnv;
 use broker_types::lean::{LeanMap, LeanSet};
 use futures_util::future::{Either, select};
@@ -18,6 +19,7 @@ use scenarios_runner::workloads::Scene;
 use sim::{HostId, SimTime, World};
 use sim_guest::{End, SharedVolumes};
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -28,15 +30,18 @@ const RESTART_DELAYS: [Duration; 2] = [Duration::from_secs(1), Duration::from_se
 const STOP_TIME: Duration = Duration::from_secs(30);
 /// A service may refuse its clients for this long after a restart.
 const RESTART_TIME: Duration = Duration::from_secs(30);
+/// A full disk of at least this size is a limit of the simulation, and not a fault.
+const MAX_DISK_BYTES: u64 = 1 << 30;
 
 pub(super) struct Supervisor {
     world: World,
     scene: Scene,
-    outside: Arc<Outside>,
+    deployment: Arc<Deployment>,
+    log: SharedLog,
     /// Of each member.
     hosts: Vec<HostId>,
+    health: Vec<Arc<Health>>,
     directory: Arc<Directory>,
-    mailbox: Mailbox,
     volumes: SharedVolumes,
     state: Mutex<State>,
 }
@@ -45,7 +50,6 @@ pub(super) struct Supervisor {
 struct State {
     /// The members that have once been ready, so that those after them can start.
     ready: LeanSet<usize>,
-    healthy: LeanSet<usize>,
     /// The brokers that have lost their disks, until their setups have ended again.
     without_setup: LeanSet<usize>,
     /// When each member's process last started during the traffic.
@@ -53,27 +57,30 @@ struct State {
 }
 
 impl Supervisor {
-    pub(super) fn new(world: &World, scene: &Scene, outside: &Arc<Outside>, hosts: Vec<HostId>) -> Arc<Self> {
-        let application = outside.application.as_deref().expect("a system has services");
-        let prepared = application.prepared.as_deref().map(Prepared::load).transpose().unwrap_or_else(|error| {
-            scene.shared.give_up(format!("the result of the setup cannot be read: {error}"));
-            None
-        });
-        if let Some(prepared) = &prepared {
-            application.machine.include(&prepared.seen);
-            if let Some((index, how)) = take_over(world, outside, &hosts, prepared) {
-                scene.shared.give_up(format!("{} cannot start: {how}", application.members[index].name));
+    pub(super) fn new(
+        world: &World,
+        scene: &Scene,
+        deployment: &Arc<Deployment>,
+        log: &SharedLog,
+        hosts: Vec<HostId>,
+    ) -> Arc<Self> {
+        match deployment.restore_setup(world, &hosts, log) {
+            Ok(None) => {}
+            Ok(Some((index, how))) => {
+                scene.shared.give_up(format!("{} cannot start: {how}", deployment.members[index].name));
             }
+            Err(error) => scene.shared.give_up(format!("the result of the setup cannot be read: {error}")),
         }
 
         let addresses = hosts.iter().map(|host| world.ip(*host)).collect();
         Arc::new(Supervisor {
             world: world.clone(),
             scene: scene.clone(),
-            outside: outside.clone(),
+            deployment: deployment.clone(),
+            log: log.clone(),
+            health: hosts.iter().map(|_| Arc::default()).collect(),
             hosts,
-            directory: Arc::new(Directory::new(&application.members, addresses)),
-            mailbox: Mailbox::default(),
+            directory: Arc::new(Directory::new(&deployment.members, addresses)),
             volumes: SharedVolumes::default(),
             state: Mutex::default(),
         })
@@ -81,10 +88,6 @@ impl Supervisor {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn application(&self) -> &Application {
-        self.outside.application.as_deref().expect("a system has services")
     }
 
     fn is_serving(&self) -> bool {
@@ -169,7 +172,7 @@ impl Supervisor {
         };
         let mut situation = start.situation();
         situation.started = started.since(START);
-        let excerpt = Vec::from_iter(self.outside.activity().output.last_line(index).map(|line| line.text));
+        let excerpt = Vec::from_iter(self.log.with(|log| log.output.last_line(index)).map(|line| line.text));
         Failure { kind: Kind::Exit(exit.phrase()), situation, excerpt, cause: None, explanation, count: 1 }
     }
 
@@ -210,7 +213,7 @@ impl Supervisor {
                     text: format!("{} {}", member.name, exit.phrase()),
                     is_routine: false,
                 };
-                self.outside.activity().events.push(event);
+                self.log.with(|log| log.events.push(event));
             }
             exited(exit, started);
             env.sleep(delay).await;
@@ -227,7 +230,7 @@ impl Supervisor {
         command: &[String],
         signals: Signals,
     ) -> Result<Exit, String> {
-        let application = self.application();
+        let deployment = &*self.deployment;
         let member = &self.directory.members[index];
         let host = self.hosts[index];
         self.directory.listeners().retain(|(other, _)| *other != index);
@@ -239,29 +242,30 @@ impl Supervisor {
             world: self.world.clone(),
             host,
             env: env.clone(),
-            brokers: LeanMap::new(),
             directory: self.directory.clone(),
-            outside: self.outside.clone(),
+            log: self.log.clone(),
             scene: self.scene.clone(),
-            mailbox: self.mailbox.clone(),
+            owner: self.health[index].clone(),
+            max_bytes: MAX_DISK_BYTES,
             signals,
             agent: AgentLink::new(host, member.name.clone()),
-            machine: application.machine.clone(),
-            root: member.root(&application.machine, &[]).map_err(|why| format!("cannot start: {why}"))?,
+            machine: deployment.machine.clone(),
+            root: member.root(&deployment.machine, &[]).map_err(|why| format!("cannot start: {why}"))?,
             volumes: self.volumes.clone(),
             is_new: false,
             shared_start: None,
-            knows_cluster: false,
         };
 
-        let mut program = environment::program(application, (&self.directory, index), &[], None);
+        let mut program = environment::program(deployment, (&self.directory, index), &[], None);
         program.command = command.iter().map(Into::into).collect();
-        let end = match select(pin!(process.run_to_end(&program)), pin!(self.await_readiness(index, env))).await {
+        let end = match select(pin!(process.run(&program)), pin!(self.await_readiness(index, env))).await {
             Either::Left((end, _)) => end,
             Either::Right(((), running)) => running.await,
         };
-        self.outside.activity().output.end_line(index);
-        self.outside.activity().assertions.close(index, moment(self.world.now()));
+        self.log.with(|log| {
+            log.output.end_line(index);
+            log.assertions.close(index, moment(self.world.now()));
+        });
         match end {
             End::Exited(code) if Exit::Code(code.into()).is_refusal_of_shell() => {
                 Err("cannot start: the shell cannot run its command".to_owned())
@@ -280,7 +284,7 @@ impl Supervisor {
             return;
         }
         let listens = || member.port.is_none_or(|port| self.directory.listeners().contains(&(index, port)));
-        while !listens() || member.health().is_some() && !self.is_healthy(index) {
+        while !listens() || member.health().is_some() && !self.health[index].0.load(Ordering::Relaxed) {
             env.sleep(POLL).await;
         }
         if member.port.is_some() {
@@ -288,14 +292,19 @@ impl Supervisor {
         }
         self.state().ready.insert(index);
     }
+}
 
-    fn is_healthy(&self, index: usize) -> bool {
-        let mut state = self.state();
-        self.mailbox.post(|mail| {
-            let passed = |arrival| if let Arrival::Health(member, Ok(())) = arrival { Some(member) } else { None };
-            state.healthy.extend(mail.arrivals.drain(..).filter_map(passed));
-        });
-        state.healthy.contains(&index)
+/// Remembers whether the health check of a member has ever passed.
+#[derive(Default)]
+struct Health(AtomicBool);
+
+impl Owner for Health {
+    fn notify(&self, event: Event) {
+        match event {
+            Event::Health(Ok(())) => self.0.store(true, Ordering::Relaxed),
+            // The directory has the listeners, and only an application can lack the servers of a replaced broker.
+            Event::Health(Err(_)) | Event::Listens(_) | Event::Lacks(_) => {}
+        }
     }
 }
 

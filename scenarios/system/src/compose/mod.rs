@@ -23,9 +23,9 @@ pub use resolve::{Resolved, resolve};
 pub use selection::Choice;
 pub use variables::learn_env_file;
 
-use super::application::Compose;
-use super::system::{host_name, starting_order};
+use crate::Compose;
 use crate::services::member::{Member, Peer, Role};
+use crate::system_file::{host_name, starting_order};
 use broker_types::lean::{LeanMap, LeanSet};
 use network::{Brokers, Client};
 use reports::Assumption;

@@ -1,8 +1,8 @@
 //! The names and addresses under which a service of a project reaches the others, and the brokers.
 
 use super::keys::refusal;
+use crate::processes::host_names::{HOST_NAME, fixed_address};
 use crate::services::member::{MissingServer, Peer};
-use crate::simulated::host_names::{HOST_NAME, fixed_address};
 use broker_types::lean::{LeanMap, LeanSet};
 use scenarios_file::BrokerService;
 use scenarios_file::compose::{Project, Service};

@@ -20,7 +20,7 @@ const REMEDIES: &str = "install Docker Compose, which needs no engine for this, 
     `docker compose config --no-path-resolution` prints on a machine that has it";
 
 pub struct Resolved {
-    pub(in crate::simulated) project: Project,
+    pub(crate) project: Project,
     /// The project as a resolved file.
     pub text: String,
     /// Relative paths of the project count from this folder.

@@ -1,18 +1,18 @@
 //! Assertions inside the application, in the local output format of the Antithesis SDKs: one JSON object in each line.
 
-use crate::Judged;
 use broker_types::lean::LeanMap;
 use checker::cite;
 use checker::{CheckResult, SimTime};
 use reports::guests::ASSERTION;
 use scenarios_program::secrets;
+use scenarios_runner::phases::Judged;
 use serde::Deserialize;
 use serde_json::Value;
 
 /// The variable that names the file for them.
-pub(crate) const ASSERTIONS: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+pub const ASSERTIONS: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 /// Of all lines of a run.
-pub(crate) const MAX_ASSERTION_BYTES: usize = 64 << 20;
+pub const MAX_ASSERTION_BYTES: usize = 64 << 20;
 const MAX_IDS: usize = 10_000;
 /// The most characters of an id, and of details.
 const SHOWN: usize = 500;
@@ -55,7 +55,7 @@ struct Tally {
 }
 
 #[derive(Default)]
-pub(crate) struct Assertions {
+pub struct Assertions {
     by_id: LeanMap<String, Tally>,
     /// The unfinished line of each open file of each instance.
     open: LeanMap<(usize, u32), Vec<u8>>,
@@ -70,7 +70,7 @@ fn shown(text: &str) -> String {
 }
 
 impl Assertions {
-    pub(crate) fn write(&mut self, writer: (usize, u32), at: SimTime, bytes: &[u8]) {
+    pub fn write(&mut self, writer: (usize, u32), at: SimTime, bytes: &[u8]) {
         self.bytes += bytes.len();
         if self.bytes > MAX_ASSERTION_BYTES {
             return self.miss(format!("they have more than {} MiB", MAX_ASSERTION_BYTES >> 20));
@@ -87,7 +87,7 @@ impl Assertions {
     }
 
     /// The process of an instance has ended. A kill may have cut its last line, which is then not an error.
-    pub(crate) fn close(&mut self, instance: usize, at: SimTime) {
+    pub fn close(&mut self, instance: usize, at: SimTime) {
         for (_, line) in self.open.extract_if(|writer, _| writer.0 == instance).collect::<Vec<_>>() {
             let _ = self.read(instance, at, &line);
         }
@@ -131,7 +131,7 @@ impl Assertions {
     }
 
     /// `who` names an instance.
-    pub(crate) fn judge(&self, who: &dyn Fn(usize) -> String, out: &mut Judged) {
+    pub fn judge(&self, who: &dyn Fn(usize) -> String, out: &mut Judged) {
         let mut check = CheckResult::new("assertions");
         for (id, tally) in &self.by_id {
             let id = broker_types::OneLine(id).to_string();

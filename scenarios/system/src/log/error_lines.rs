@@ -13,7 +13,7 @@ const MAX_KINDS: usize = 1000;
 const LENGTH: usize = 300;
 
 /// What lines have in common that differ only in words with digits.
-pub(crate) fn kind(line: &str) -> String {
+pub fn kind(line: &str) -> String {
     let words = line[..line.floor_char_boundary(LENGTH)].split(|char: char| !char.is_alphanumeric());
     words.filter(|word| !word.contains(char::is_numeric)).collect::<String>().to_ascii_lowercase()
 }
@@ -46,7 +46,7 @@ impl<'a> GoTests<'a> {
 }
 
 /// Returns the first such line, and how many are like it. Words with digits, such as times and ids, may differ.
-pub(crate) fn most_frequent<'a>(lines: impl Iterator<Item = &'a str>) -> Option<(&'a str, u64)> {
+pub fn most_frequent<'a>(lines: impl Iterator<Item = &'a str>) -> Option<(&'a str, u64)> {
     let mut kinds = LeanMap::new();
     let mut go_tests = GoTests::default();
     for line in lines {
@@ -81,7 +81,7 @@ pub(crate) fn most_frequent<'a>(lines: impl Iterator<Item = &'a str>) -> Option<
 }
 
 /// The sentence with the error of a command that has failed at its start: such a line, or else its last one.
-pub(crate) fn at_start(output: &str) -> Option<(&str, String)> {
+pub fn at_start(output: &str) -> Option<(&str, String)> {
     let last = || output.lines().map(str::trim).rfind(|line| !line.is_empty());
     let line = most_frequent(output.lines()).map(|(line, _)| line).or_else(last)?;
     let line = &line[..line.floor_char_boundary(LENGTH)];

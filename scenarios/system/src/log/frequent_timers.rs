@@ -19,18 +19,18 @@ struct Counts {
 
 /// An instance that has woken up very often.
 #[derive(PartialEq, Eq, Debug)]
-pub(crate) struct Frequent {
-    pub(crate) instance: usize,
-    pub(crate) seconds: u64,
+pub struct Frequent {
+    pub instance: usize,
+    pub seconds: u64,
     /// The average of those seconds.
-    pub(crate) per_second: u64,
+    pub per_second: u64,
 }
 
 #[derive(Default)]
-pub(crate) struct Wakeups(LeanMap<usize, Counts>);
+pub struct Wakeups(LeanMap<usize, Counts>);
 
 impl Wakeups {
-    pub(crate) fn count(&mut self, instance: usize, now: SimTime) {
+    pub fn count(&mut self, instance: usize, now: SimTime) {
         let second = now.0 / SECOND;
         let counts = self.0.entry(instance).or_default();
         if counts.second != second {
@@ -45,7 +45,7 @@ impl Wakeups {
     }
 
     /// The instance with the most frequent wakeups in all, if there is one.
-    pub(crate) fn most_frequent(&self) -> Option<Frequent> {
+    pub fn most_frequent(&self) -> Option<Frequent> {
         let (&instance, counts) = self.0.iter().max_by_key(|(_, counts)| counts.frequent_wakeups)?;
         let per_second = counts.frequent_wakeups.checked_div(counts.frequent_seconds)?;
         Some(Frequent { instance, seconds: counts.frequent_seconds, per_second })

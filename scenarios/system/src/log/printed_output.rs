@@ -20,7 +20,7 @@ const KEPT_LINES: usize = 1000;
 const SHOWN_BYTES: usize = 500;
 
 /// Removes the color codes and the secrets from an application's output.
-pub(crate) fn plain_text(output: &str) -> Cow<'_, str> {
+pub fn plain_text(output: &str) -> Cow<'_, str> {
     let hidden = secrets::known().hide_all(output);
     if !hidden.contains('\x1b') {
         return hidden;
@@ -49,7 +49,7 @@ impl Line {
 }
 
 #[derive(Default)]
-pub(crate) struct Printing {
+pub struct Printing {
     /// The unfinished line of each instance, and when it began.
     open: Vec<(SimTime, Vec<u8>)>,
     names: Vec<String>,
@@ -60,16 +60,16 @@ pub(crate) struct Printing {
     /// The length of `log` when we stopped the application.
     before_signal: Option<usize>,
     /// No fault has begun before this time. `None` until one has.
-    pub(crate) calm_until: Option<SimTime>,
+    pub calm_until: Option<SimTime>,
     /// Gets each part of `log` at once.
-    pub(crate) file: Option<std::fs::File>,
+    pub file: Option<std::fs::File>,
     first: Vec<Line>,
     last: VecDeque<Line>,
     dropped: u64,
 }
 
 impl Printing {
-    pub(crate) fn new(members: &[Member]) -> Self {
+    pub fn new(members: &[Member]) -> Self {
         Printing {
             open: vec![(SimTime(0), Vec::new()); members.len()],
             names: members.iter().map(|member| member.name.clone()).collect(),
@@ -78,7 +78,7 @@ impl Printing {
         }
     }
 
-    pub(crate) fn write(&mut self, instance: usize, at: SimTime, bytes: &[u8]) {
+    pub fn write(&mut self, instance: usize, at: SimTime, bytes: &[u8]) {
         for part in bytes.split_inclusive(|byte| *byte == b'\n').flat_map(|part| part.chunks(MAX_LINE_BYTES)) {
             let (began, line) = &mut self.open[instance];
             if line.is_empty() {
@@ -92,7 +92,7 @@ impl Printing {
     }
 
     /// Adds what an instance has printed since its last line end.
-    pub(crate) fn end_line(&mut self, instance: usize) {
+    pub fn end_line(&mut self, instance: usize) {
         let (has_prefix, (at, open)) = (self.open.len() > 1 || self.has_times, &mut self.open[instance]);
         if open.is_empty() {
             return;
@@ -126,24 +126,24 @@ impl Printing {
     }
 
     /// The last line of an instance that is not empty.
-    pub(crate) fn last_line(&self, instance: usize) -> Option<Printed> {
+    pub fn last_line(&self, instance: usize) -> Option<Printed> {
         let mut lines = self.first.iter().filter(|_| self.dropped == 0).chain(&self.last);
         lines.rfind(|line| line.instance == instance && !line.bytes.trim_ascii().is_empty()).map(Line::printed)
     }
 
     /// The first and the last lines of an instance.
-    pub(crate) fn text(&self, instance: usize) -> String {
+    pub fn text(&self, instance: usize) -> String {
         let own = self.first.iter().chain(&self.last).filter(|line| line.instance == instance);
         own.map(|line| line.printed().text + "\n").collect()
     }
 
     /// Later errors are caused by our own SIGTERM.
-    pub(crate) fn note_signal(&mut self) {
+    pub fn note_signal(&mut self) {
         self.before_signal = Some(self.log.len());
     }
 
     /// The error that one of the first `instances` has printed most often, its count, and the index of that instance.
-    pub(crate) fn frequent_error(&self, instances: usize) -> Option<(String, u64, usize)> {
+    pub fn frequent_error(&self, instances: usize) -> Option<(String, u64, usize)> {
         let log = String::from_utf8_lossy(&self.log[..self.before_signal.unwrap_or(self.log.len())]);
         let errors = self.names.iter().take(instances).enumerate().filter_map(|(instance, name)| {
             let prefix = if self.open.len() > 1 || self.has_times { format!("{name}: ") } else { String::new() };
@@ -159,7 +159,7 @@ impl Printing {
     }
 
     /// Adds the lines to a timeline, and returns the content of `command.log`.
-    pub(crate) fn finish(mut self, guests: &mut reports::guests::Guests) -> Vec<u8> {
+    pub fn finish(mut self, guests: &mut reports::guests::Guests) -> Vec<u8> {
         (0..self.open.len()).for_each(|instance| self.end_line(instance));
         (guests.output, guests.output_dropped) =
             (self.first.iter().chain(&self.last).map(Line::printed).collect(), self.dropped);

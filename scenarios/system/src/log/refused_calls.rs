@@ -18,24 +18,24 @@ const IPV6_ERRORS: [&str; 4] =
     ["address family not supported", "eafnosupport", "protocol family unavailable", "unsupportedaddresstype"];
 
 #[derive(Default)]
-pub(crate) struct Notices {
+pub struct Notices {
     /// In order, each with whether it is harmless.
     all: Vec<(Notice, bool)>,
     /// What guests asked for that a real Linux can lack too.
     absent: LeanSet<Notice>,
     /// The ports on which a guest has listened.
     ports: LeanSet<u16>,
-    pub(crate) files: LeanSet<PathBuf>,
-    pub(crate) has_forced_switch: bool,
+    pub files: LeanSet<PathBuf>,
+    pub has_forced_switch: bool,
     /// The run is ending, so no later notice can explain it.
-    pub(crate) is_over: bool,
+    pub is_over: bool,
     /// The result was incomplete before the last start, so the same holds after that.
-    pub(crate) is_in_last_start: bool,
+    pub is_in_last_start: bool,
     /// The first guest that could not be simulated to its end.
-    pub(crate) failure: Option<Failure>,
-    pub(crate) failed_instance: Option<usize>,
+    pub failure: Option<Failure>,
+    pub failed_instance: Option<usize>,
     /// Why the first client was not admitted.
-    pub(crate) refused: Option<String>,
+    pub refused: Option<String>,
 }
 
 /// The port of its own host that a guest could not reach.
@@ -50,7 +50,7 @@ fn is_local_datagram(notice: &Notice) -> bool {
 }
 
 impl Notices {
-    pub(crate) fn add(&mut self, notice: Notice) {
+    pub fn add(&mut self, notice: Notice) {
         let is_limit = matches!(notice, Notice::Limit(_));
         match notice {
             Notice::Read(path) => self.files.extend((self.files.len() < MAX_FILES).then_some(path)),
@@ -71,17 +71,17 @@ impl Notices {
     }
 
     /// The command has got a record or a commit acknowledged.
-    pub(crate) fn progressed(&mut self) {
+    pub fn progressed(&mut self) {
         self.all.iter_mut().for_each(|(notice, is_harmless)| *is_harmless = !matches!(notice, Notice::Limit(_)));
     }
 
     /// The notices that may be why the command failed, in a phrase: `it tried to reach ...`.
-    pub(crate) fn cause(&self) -> Option<String> {
+    pub fn cause(&self) -> Option<String> {
         self.phrase(|_, is_harmless| !is_harmless)
     }
 
     /// Those of them that are about a gap of the simulation, and not about a place outside it.
-    pub(crate) fn own_gaps(&self) -> Option<String> {
+    pub fn own_gaps(&self) -> Option<String> {
         self.phrase(|notice, is_harmless| !is_harmless && !matches!(notice, Notice::Outside(_)))
     }
 
@@ -91,7 +91,7 @@ impl Notices {
     }
 
     /// The absent features that some programs cannot do without. `output` is what the failed program has printed.
-    pub(crate) fn lacks(&self, output: &str) -> Option<String> {
+    pub fn lacks(&self, output: &str) -> Option<String> {
         // Go and Java probe for IPv6 at startup. The call fails before it names an address, so only the program's own
         // error message distinguishes a connection from a probe.
         let output = output.to_ascii_lowercase();
@@ -104,7 +104,7 @@ impl Notices {
     }
 
     /// The harmless notices. Unsupported calls are common, so they are left out unless `with_calls`.
-    pub(crate) fn others(&self, with_calls: bool) -> Option<String> {
+    pub fn others(&self, with_calls: bool) -> Option<String> {
         self.phrase(|notice, is_harmless| is_harmless && (with_calls || !matches!(notice, Notice::Unsupported(_))))
     }
 
@@ -119,7 +119,7 @@ impl Notices {
     }
 
     /// `with_absent` adds what nearly each program asks for in vain.
-    pub(crate) fn texts(&self, with_absent: bool) -> Vec<String> {
+    pub fn texts(&self, with_absent: bool) -> Vec<String> {
         self.all
             .iter()
             .map(|(notice, _)| notice)

@@ -1,9 +1,10 @@
 //! The machine that a member sees: its variables, its names and its files.
 
 use super::host_names::Directory;
-use super::{Application, RUNS, Role};
+use crate::deployment::RUNS;
+use crate::log::assertions::ASSERTIONS;
 use crate::services::container::Container;
-use crate::{ASSERTIONS, Feed};
+use crate::{Deployment, Role};
 use broker_security::TestListener;
 use broker_types::lean::{LeanMap, LeanSet};
 use sim::{HostId, World};
@@ -12,29 +13,32 @@ use std::ffi::OsString;
 use std::path::Path;
 
 /// `KAFKA_TRIAL_DIR`
-pub(super) const DATA: &str = "/kafka-trial/data";
+pub(crate) const DATA: &str = "/kafka-trial/data";
 /// The folder with the certificates and the settings of clients.
-pub(super) const SETTINGS: &str = "/kafka-trial/client";
+pub const SETTINGS: &str = "/kafka-trial/client";
 /// `KAFKA_TRIAL_INPUT`
 const INPUT: &str = "/kafka-trial/input.tsv";
 /// `KAFKA_TRIAL_HOSTS`, with a folder for each host.
 const HOSTS: &str = "/kafka-trial/hosts";
 
-pub(crate) const AGENT: &str = "/kafka-code/agent.jar";
+pub const AGENT: &str = "/kafka-code/agent.jar";
+
+/// The port of the first broker on the loopback interface of each host.
+pub const FIRST_PORT: u16 = 9092;
 
 /// Whether each guest gets this variable from us.
-pub(super) fn is_ours(name: &str) -> bool {
+pub(crate) fn is_ours(name: &str) -> bool {
     name.starts_with("KAFKA_TRIAL_") || ["KAFKA_BOOTSTRAP_SERVERS", ASSERTIONS].contains(&name)
 }
 
 /// `ports` are those of the brokers. `listener` has the settings of clients, if they need any.
-pub(super) fn program(
-    application: &Application,
+pub fn program(
+    deployment: &Deployment,
     (directory, index): (&Directory, usize),
     ports: &[u16],
     listener: Option<&TestListener>,
 ) -> Program {
-    let (member, folder) = (&application.members[index], Path::new(&application.folder));
+    let (member, folder) = (&deployment.members[index], Path::new(&deployment.folder));
     let servers: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
     let mut own = vec![
         ("KAFKA_BOOTSTRAP_SERVERS", servers.join(",")),
@@ -60,8 +64,8 @@ pub(super) fn program(
     }
     if member.role == Role::Check {
         own.extend([("KAFKA_TRIAL_INPUT", INPUT.to_owned()), ("KAFKA_TRIAL_HOSTS", HOSTS.to_owned())]);
-        files.push((INPUT.into(), application.options.goal.feed.as_ref().map(Feed::as_file).unwrap_or_default()));
-        for other in &application.members[..index] {
+        files.push((INPUT.into(), Vec::new()));
+        for other in &deployment.members[..index] {
             let place = Path::new(HOSTS).join(&other.name);
             let shown = |path: &Path| place.join(path.strip_prefix("/").unwrap_or(path));
             let volumes = Vec::from_iter(other.container.iter().flat_map(Container::durable_mounts));
@@ -77,14 +81,14 @@ pub(super) fn program(
     let given: LeanMap<OsString, OsString> =
         member.environment.iter().map(|(name, value)| (name.into(), value.into())).collect();
     let pinned = sim_guest::environment(given.clone()).into_iter().filter(|(name, _)| given.contains_key(name));
-    let inherited = if container.is_some() { sim_guest::environment([]) } else { application.environment.clone() };
+    let inherited = if container.is_some() { sim_guest::environment([]) } else { deployment.environment.clone() };
     let mut environment: LeanMap<_, _> = inherited.into_iter().collect();
     environment.extend(
         given.clone().into_iter().chain(pinned).chain(own.into_iter().map(|(name, value)| (name.into(), value.into()))),
     );
     // On a real machine, Python's caches were written long before a power loss, which could otherwise tear them.
     environment.entry("PYTHONDONTWRITEBYTECODE".into()).or_insert("1".into());
-    if application.has_agent && member.role != Role::Check {
+    if deployment.has_agent && member.role != Role::Check {
         environment.entry("JAVA_TOOL_OPTIONS".into()).or_default().push(format!(" -javaagent:{AGENT}"));
     }
     let own_folder = container.and_then(|container| container.folder.as_deref()).map(Path::new);
@@ -104,8 +108,8 @@ pub(super) fn program(
     }
 }
 
-/// Gives the check another file `KAFKA_TRIAL_INPUT`.
-pub(super) fn replace_input(check: &mut Program, content: Vec<u8>) {
+/// Fills the file `KAFKA_TRIAL_INPUT` of the check.
+pub fn set_input(check: &mut Program, content: Vec<u8>) {
     check.files.retain(|(path, _)| path != Path::new(INPUT));
     check.files.push((INPUT.into(), content));
 }
@@ -116,12 +120,12 @@ pub fn read_disk(world: &World, host: HostId) -> DiskContent {
 }
 
 /// The files are durable at once.
-pub(super) fn fill_disk(world: &World, host: HostId, content: &DiskContent) {
+pub(crate) fn fill_disk(world: &World, host: HostId, content: &DiskContent) {
     content.iter().for_each(|(path, bytes)| world.edit_file(host, path, Some(bytes.clone())));
 }
 
 /// Gives the host of the check a new copy of what the others have written. Each comes with whether it has a container.
-pub(super) fn copy_for_check(world: &World, check: HostId, others: impl Iterator<Item = (HostId, bool)>) {
+pub fn copy_for_check(world: &World, check: HostId, others: impl Iterator<Item = (HostId, bool)>) {
     let disks = others.map(|(host, has_container)| GuestDisk {
         place: format!("{HOSTS}/{}", world.name(host)),
         folder: if has_container { "" } else { DATA }.to_owned(),

@@ -1,4 +1,4 @@
-//! How the hosts of an application find each other.
+//! How the hosts of a deployment find each other.
 
 use crate::services::member::{Member, MissingServer, Peer, Role};
 use broker_env::Connection;
@@ -6,9 +6,9 @@ use broker_types::lean::LeanSet;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-pub(super) struct Directory {
-    pub(super) members: Vec<Member>,
-    pub(super) addresses: Vec<Ipv4Addr>,
+pub struct Directory {
+    pub members: Vec<Member>,
+    pub(crate) addresses: Vec<Ipv4Addr>,
     /// The index and the port of each listener.
     listeners: Mutex<LeanSet<(usize, u16)>>,
     /// The number of the latest connection that each member has got.
@@ -16,16 +16,16 @@ pub(super) struct Directory {
 }
 
 /// The address of a host that needs no line in `/etc/hosts`.
-pub(super) fn fixed_address(host: &str) -> Option<Ipv4Addr> {
+pub(crate) fn fixed_address(host: &str) -> Option<Ipv4Addr> {
     if host == "localhost" { Some(Ipv4Addr::LOCALHOST) } else { host.parse().ok() }
 }
 
 /// The name and the address under which a container reaches the published ports.
-pub(super) const HOST_NAME: &str = "host.docker.internal";
+pub(crate) const HOST_NAME: &str = "host.docker.internal";
 const HOST: Ipv4Addr = Ipv4Addr::new(10, 98, 0, 1);
 
 impl Directory {
-    pub(super) fn new(members: &[Member], addresses: Vec<Ipv4Addr>) -> Self {
+    pub fn new(members: &[Member], addresses: Vec<Ipv4Addr>) -> Self {
         Directory {
             members: members.to_vec(),
             addresses,
@@ -34,7 +34,7 @@ impl Directory {
         }
     }
 
-    pub(super) fn listeners(&self) -> MutexGuard<'_, LeanSet<(usize, u16)>> {
+    pub fn listeners(&self) -> MutexGuard<'_, LeanSet<(usize, u16)>> {
         self.listeners.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -48,7 +48,7 @@ impl Directory {
     }
 
     /// The entries of `kafka.addresses`. Those with one name share its address.
-    pub(super) fn brokers(&self, own: usize) -> impl Iterator<Item = (&String, SocketAddrV4)> {
+    pub fn brokers(&self, own: usize) -> impl Iterator<Item = (&String, SocketAddrV4)> {
         let all = &self.members[own].brokers;
         all.iter().map(|(host, port)| {
             let first = all.iter().take_while(|(other, _)| other != host).count();
@@ -58,7 +58,7 @@ impl Directory {
     }
 
     /// The server of a replaced broker that a member tries to reach, if any.
-    pub(super) fn missing_server(&self, own: usize, to: SocketAddrV4) -> Option<&MissingServer> {
+    pub(crate) fn missing_server(&self, own: usize, to: SocketAddrV4) -> Option<&MissingServer> {
         let has_address = |host: &String| {
             let of_broker = self.brokers(own).find(|(name, _)| *name == host).map(|(_, address)| *address.ip());
             let known = if host == HOST_NAME { Some(HOST) } else { fixed_address(host).or(of_broker) };
@@ -68,7 +68,7 @@ impl Directory {
     }
 
     /// The other names in a member's `/etc/hosts`.
-    pub(super) fn names(&self, own: usize) -> Vec<(String, Ipv4Addr)> {
+    pub(crate) fn names(&self, own: usize) -> Vec<(String, Ipv4Addr)> {
         let brokers = self.brokers(own).filter(|(host, _)| fixed_address(host).is_none());
         let mut all: LeanSet<_> = brokers.map(|(host, address)| (host.clone(), *address.ip())).collect();
         let Some(peers) = &self.members[own].peers else {
@@ -126,7 +126,7 @@ impl Directory {
     }
 
     /// The member and the port that a connection leads to. The instances of a service that listen take turns.
-    pub(super) fn route(&self, from: usize, to: SocketAddrV4) -> Option<(usize, u16)> {
+    pub(crate) fn route(&self, from: usize, to: SocketAddrV4) -> Option<(usize, u16)> {
         let port_of = |index: usize| match *to.ip() {
             address if address.is_loopback() || address == HOST => self.published_port(&self.members[from], index, to),
             address if self.shared_address(index).is_some_and(|shared| shared.1 == address) => Some(to.port()),
@@ -142,7 +142,7 @@ impl Directory {
 
     /// Returns the member that has opened a connection. On the port of a service without a container, it seems to come
     /// from the loopback interface, because the default settings of many servers accept no other.
-    pub(super) fn admit(&self, own: usize, connection: &mut Connection) -> Option<usize> {
+    pub(crate) fn admit(&self, own: usize, connection: &mut Connection) -> Option<usize> {
         let client = self.addresses.iter().position(|address| connection.peer.ip() == *address)?;
         let is_local =
             self.members[own].port == Some(connection.local.port()) || self.members[client].role == Role::Check;

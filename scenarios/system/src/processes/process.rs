@@ -1,18 +1,14 @@
-//! One process of the command, as a task on the host of its instance.
+//! One process of a member, as a task on its host.
 
 use super::host_names::Directory;
-use super::network::socket::Dial;
-use super::network::tap::Way;
-use super::{Arrival, Mailbox, Role};
-use crate::{Exit, MAX_CHECK_OUTPUT, Outside};
+use super::tap::Way;
+use crate::log::SharedLog;
+use crate::{Exit, Role};
 use broker_env::{Completion, Connection, SharedEnv};
-use broker_types::NodeId;
-use broker_types::lean::LeanMap;
 use scenarios_host::images::Root;
-use scenarios_runner::cluster::mailbox::{Interference, OUTSIDE_PORT};
+use scenarios_runner::cluster::mailbox::Interference;
 use scenarios_runner::cluster::software::agent_threads::AgentLink;
 use scenarios_runner::history::moment;
-use scenarios_runner::node_names::node_name;
 use scenarios_runner::workloads::Scene;
 use sim::{DiskFault, Fault, HostId, World};
 use sim_guest::{Delays, End, Failure, Limit, Notice, Program, SharedVolumes, StartPeriod};
@@ -23,25 +19,25 @@ use std::task::{Context, Poll, Waker};
 /// The kind of the trace's event for a guest. Payload: the hash of its calls, bytes and output so far.
 const DIGEST: u16 = scenarios_runner::observers::trace_encoding::OBSERVATION + 2;
 
-pub(super) const SIGKILL: u8 = 9;
+pub const SIGKILL: u8 = 9;
 
 /// The signal that a process has not got yet, and its task.
 #[derive(Clone, Default)]
-pub(super) struct Signals(Arc<Mutex<(Option<u8>, Option<Waker>)>>);
+pub struct Signals(Arc<Mutex<(Option<u8>, Option<Waker>)>>);
 
 impl Signals {
     fn lock(&self) -> MutexGuard<'_, (Option<u8>, Option<Waker>)> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn send(&self, signal: u8) {
+    pub fn send(&self, signal: u8) {
         let mut state = self.lock();
         state.0 = state.0.filter(|earlier| *earlier == SIGKILL).or(Some(signal));
         state.1.take().into_iter().for_each(Waker::wake);
     }
 
     /// Takes SIGKILL, or else any other signal.
-    pub(super) fn poll(&self, is_kill: bool, cx: &Context<'_>) -> Poll<u8> {
+    pub(crate) fn poll(&self, is_kill: bool, cx: &Context<'_>) -> Poll<u8> {
         let mut state = self.lock();
         state.1 = Some(cx.waker().clone());
         state.0.take_if(|pending| (*pending == SIGKILL) == is_kill).map_or(Poll::Pending, Poll::Ready)
@@ -49,14 +45,14 @@ impl Signals {
 }
 
 /// Appends bytes, and keeps at least the last `limit` of all, and at most twice as many.
-pub(super) fn keep_end(kept: &mut Vec<u8>, bytes: &[u8], limit: usize) {
+pub fn keep_end(kept: &mut Vec<u8>, bytes: &[u8], limit: usize) {
     kept.extend_from_slice(bytes);
     if kept.len() > 2 * limit {
         kept.drain(..kept.len() - limit);
     }
 }
 
-pub(super) fn files_of(
+pub(crate) fn files_of(
     root: Option<&Arc<Root>>,
     machine: &scenarios_host::machine::Machine,
 ) -> Arc<dyn sim_guest::RealFiles> {
@@ -68,7 +64,7 @@ pub(super) fn files_of(
 
 /// Gives a file that a container has read its path on this machine. The id of an image stands for all files in it, so
 /// only the library of a JVM is kept, by which runs recognize Java.
-pub(super) fn on_machine(root: Option<&Arc<Root>>, notice: Notice) -> Option<Notice> {
+pub(crate) fn on_machine(root: Option<&Arc<Root>>, notice: Notice) -> Option<Notice> {
     match (root, notice) {
         (Some(root), Notice::Read(path)) => {
             root.source_of(&path).or(path.ends_with("libjvm.so").then_some(path)).map(Notice::Read)
@@ -77,39 +73,59 @@ pub(super) fn on_machine(root: Option<&Arc<Root>>, notice: Notice) -> Option<Not
     }
 }
 
-pub(super) struct Process {
-    pub(super) instance: usize,
-    pub(super) world: World,
-    pub(super) host: HostId,
-    pub(super) env: SharedEnv,
-    /// The broker behind each port of the loopback interface.
-    pub(super) brokers: LeanMap<u16, NodeId>,
-    pub(super) directory: Arc<Directory>,
-    pub(super) outside: Arc<Outside>,
-    pub(super) scene: Scene,
-    pub(super) mailbox: Mailbox,
-    pub(super) signals: Signals,
-    pub(super) agent: AgentLink,
-    pub(super) machine: scenarios_host::machine::Machine,
-    pub(super) root: Option<Arc<Root>>,
-    pub(super) volumes: SharedVolumes,
+/// A change of a process that the code which has started it may have to act on.
+pub enum Event {
+    /// The process listens on this port.
+    Listens(u16),
+    /// Its health check has passed, or how it has failed.
+    Health(Result<(), String>),
+    /// The process goes on running, but it needs something that the simulation lacks.
+    Lacks(Failure),
+}
+
+/// The code that has started a process.
+pub trait Owner: Send + Sync {
+    fn notify(&self, event: Event);
+
+    /// Connects the process to a server that is not a member. Returns `None` if `to` is not the address of one.
+    fn connect(&self, _to: SocketAddrV4) -> Option<Completion<Connection>> {
+        None
+    }
+
+    /// Sees what the process prints, and returns whether to keep it out of the log.
+    fn takes_output(&self, _bytes: &[u8]) -> bool {
+        false
+    }
+
+    /// The process has answered this POST, PUT or PATCH request with a status of 2xx.
+    fn accepted_http_write(&self, _request: &[u8]) {}
+}
+
+pub struct Process {
+    pub instance: usize,
+    pub world: World,
+    pub host: HostId,
+    pub env: SharedEnv,
+    pub directory: Arc<Directory>,
+    pub log: SharedLog,
+    pub scene: Scene,
+    pub owner: Arc<dyn Owner>,
+    /// A full disk of at least this size is a limit of the simulation.
+    pub max_bytes: u64,
+    pub signals: Signals,
+    pub agent: AgentLink,
+    pub machine: scenarios_host::machine::Machine,
+    pub root: Option<Arc<Root>>,
+    pub volumes: SharedVolumes,
     /// Whether the process starts in a new container, which keeps only the volumes of the previous container.
-    pub(super) is_new: bool,
+    pub is_new: bool,
     /// Set if the process shares the beginning of its start with other runs.
-    pub(super) shared_start: Option<StartPeriod>,
-    /// Whether the process can use the addresses on its loopback interface that the cluster advertises. In Compose,
-    /// `localhost:9092` is no broker, so a container knows such an address only after it has reached a broker by name.
-    pub(super) knows_cluster: bool,
+    pub shared_start: Option<StartPeriod>,
 }
 
 impl Process {
     /// SIGKILL ends the guest but not its host, so that its last requests still arrive, as they do from a kernel's buffers.
-    pub(super) async fn run(mut self, program: Program) {
-        let end = self.run_to_end(&program).await;
-        self.mailbox.post(|mail| mail.ends.push((self.instance, end)));
-    }
-
-    pub(super) async fn run_to_end(&mut self, program: &Program) -> End {
+    pub async fn run(&mut self, program: &Program) -> End {
         let (env, signals) = (self.env.clone(), self.signals.clone());
         let mut guest = Box::pin(sim_guest::run(env, program, self));
         std::future::poll_fn(move |cx| match signals.poll(true, cx) {
@@ -121,26 +137,15 @@ impl Process {
 
     /// `None` for a connection of the check, which no fault hits.
     fn way(&self, ends: (usize, usize), is_answer: bool) -> Option<Way> {
-        let (world, env, scene, outside) =
-            (self.world.clone(), self.env.clone(), self.scene.clone(), self.outside.clone());
-        [ends.0, ends.1].iter().all(|end| self.directory.members[*end].role != Role::Check).then_some(Way {
+        [ends.0, ends.1].iter().all(|end| self.directory.members[*end].role != Role::Check).then(|| Way {
             ends,
             is_answer,
-            world,
-            env,
-            scene,
-            outside,
+            world: self.world.clone(),
+            env: self.env.clone(),
+            scene: self.scene.clone(),
+            log: self.log.clone(),
+            owner: self.owner.clone(),
         })
-    }
-
-    /// The entries of `kafka.addresses` take the brokers in turn.
-    fn broker_at(&mut self, to: SocketAddrV4) -> Option<NodeId> {
-        if to.ip().is_loopback() && self.brokers.contains_key(&to.port()) && self.knows_cluster {
-            return self.brokers.get(&to.port()).copied();
-        }
-        let turn = self.directory.brokers(self.instance).position(|(_, address)| address == to)?;
-        self.knows_cluster = true;
-        self.brokers.values().nth(turn % self.brokers.len()).copied()
     }
 
     fn connect_to_member(&self, to: SocketAddrV4) -> Option<Completion<Connection>> {
@@ -157,16 +162,10 @@ impl sim_guest::Host for Process {
     fn connect(&mut self, to: SocketAddrV4) -> Option<Completion<Connection>> {
         if let Some(server) = self.directory.missing_server(self.instance, to) {
             let failure = Failure::Lacks(format!("{} {}", self.directory.members[self.instance].name, server.need()));
-            self.mailbox.post(|mail| mail.arrivals.push(Arrival::Lacks(self.instance, failure)));
+            self.owner.notify(Event::Lacks(failure));
             return None;
         }
-        let Some(broker) = self.broker_at(to) else {
-            return self.connect_to_member(to);
-        };
-        let (guest, completion) = Completion::pending();
-        let connecting = self.env.network().connect(&node_name(broker), OUTSIDE_PORT);
-        self.mailbox.post(|mail| mail.dials.push(Dial { instance: self.instance, broker, to, connecting, guest }));
-        Some(completion)
+        self.owner.connect(to).or_else(|| self.connect_to_member(to))
     }
 
     fn accepted(&mut self, mut connection: Connection) -> Connection {
@@ -181,24 +180,17 @@ impl sim_guest::Host for Process {
     }
 
     fn woke_up(&mut self) {
-        self.outside.activity().wakeups.count(self.instance, self.world.now());
+        self.log.with(|log| log.wakeups.count(self.instance, self.world.now()));
     }
 
     fn note(&mut self, writer: u32, bytes: &[u8]) {
-        self.outside.activity().assertions.write((self.instance, writer), moment(self.world.now()), bytes);
+        self.log.with(|log| log.assertions.write((self.instance, writer), moment(self.world.now()), bytes));
     }
 
     fn output(&mut self, bytes: &[u8]) {
-        if self.directory.members[self.instance].role == Role::Check {
-            let mut activity = self.outside.activity();
-            keep_end(&mut activity.check_output, bytes, MAX_CHECK_OUTPUT);
-            // The rows of the user's tables stay out of the logs.
-            if self.outside.plan.goal.follows_input {
-                let has_room = activity.dump.len() as u64 <= self.outside.plan.max_bytes;
-                return activity.dump.extend_from_slice(if has_room { bytes } else { &[] });
-            }
+        if !self.owner.takes_output(bytes) {
+            self.log.with(|log| log.output.write(self.instance, moment(self.world.now()), bytes));
         }
-        self.outside.activity().output.write(self.instance, moment(self.world.now()), bytes);
     }
 
     fn real_files(&mut self) -> Arc<dyn sim_guest::RealFiles> {
@@ -226,7 +218,7 @@ impl sim_guest::Host for Process {
             Some(_) => Err(format!("was killed{words}")),
             None => Err(format!("timed out{words}")),
         };
-        self.mailbox.post(|mail| mail.arrivals.push(Arrival::Health(self.instance, result)));
+        self.owner.notify(Event::Health(result));
     }
 
     fn inspector(&mut self) -> Option<Box<dyn sim_guest::Inspector>> {
@@ -243,7 +235,7 @@ impl sim_guest::Host for Process {
             |(_, fault): &(_, Fault)| matches!(fault, Fault::Disk(host, DiskFault::Full) if *host == self.host);
         if !self.world.faults().iter().any(is_filled)
             && let Ok(Ok(space)) = self.env.disk().space("/".as_ref()).now()
-            && space.total >= self.outside.plan.max_bytes
+            && space.total >= self.max_bytes
         {
             self.notice(Notice::Limit(Limit::Disk));
         }
@@ -252,11 +244,11 @@ impl sim_guest::Host for Process {
     fn notice(&mut self, notice: Notice) {
         if let Notice::Listens(port) = notice {
             self.directory.listeners().insert((self.instance, port));
-            self.mailbox.post(|mail| mail.arrivals.push(Arrival::Listens(self.instance, port)));
+            self.owner.notify(Event::Listens(port));
         }
         on_machine(self.root.as_ref(), notice)
             .into_iter()
-            .for_each(|notice| self.outside.activity().notices.add(notice));
+            .for_each(|notice| self.log.with(|log| log.notices.add(notice)));
     }
 
     fn agent_orders(&mut self) -> Vec<u8> {

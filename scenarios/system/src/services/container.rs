@@ -12,6 +12,8 @@ use std::time::Duration;
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// Docker's default for the interval and for the timeout of a health check.
 const HEALTH_TIME: Duration = Duration::from_secs(30);
+/// No run lasts longer, and this limit keeps sums of times from overflowing.
+const LONGEST_HEALTH_TIME: Duration = Duration::from_secs(12 * 3600);
 /// A run only waits for the first success, so a longer interval would only delay it.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(1);
 /// The signals with which images ask to be stopped.
@@ -20,64 +22,64 @@ const SIGNALS: [(&str, u8); 8] =
 
 /// `None` and empty values stand for those of the image.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Container {
+pub struct Container {
     /// The name of its image, and other names that are tried after that.
-    pub(crate) images: Vec<String>,
-    pub(crate) entrypoint: Option<Vec<String>>,
-    pub(crate) command: Option<Vec<String>>,
-    pub(crate) user: Option<String>,
+    pub images: Vec<String>,
+    pub entrypoint: Option<Vec<String>>,
+    pub command: Option<Vec<String>>,
+    pub user: Option<String>,
     /// More groups of the user.
-    pub(crate) groups: Vec<String>,
-    pub(crate) privileges: Privileges,
-    pub(crate) folder: Option<String>,
-    pub(crate) stop_signal: Option<String>,
+    pub groups: Vec<String>,
+    pub privileges: Privileges,
+    pub folder: Option<String>,
+    pub stop_signal: Option<String>,
     /// The time from the stop signal to SIGKILL, in place of the time that a step allows.
-    pub(crate) stop_time: Option<Duration>,
-    pub(crate) hostname: Option<String>,
-    pub(crate) has_init: bool,
+    pub stop_time: Option<Duration>,
+    pub hostname: Option<String>,
+    pub has_init: bool,
     /// Whether standard input stays open.
-    pub(crate) has_input: bool,
+    pub has_input: bool,
     /// Whether the service is also restarted after exit code 0.
-    pub(crate) restarts_always: bool,
+    pub restarts_always: bool,
     /// Whether only its mounts can be written.
-    pub(crate) is_read_only: bool,
-    pub(crate) mounts: Vec<Mount>,
+    pub is_read_only: bool,
+    pub mounts: Vec<Mount>,
     /// Only a service that others wait for has one.
-    pub(crate) health: Option<Health>,
+    pub health: Option<Health>,
     /// A service of a Compose file gets no variables of ours, and finds no other service on its loopback interface.
-    pub(crate) is_of_compose: bool,
+    pub is_of_compose: bool,
     /// `network_mode: host`
-    pub(crate) is_on_host: bool,
+    pub is_on_host: bool,
     /// Whether the Compose file shows that the service needs Kafka. Such a service does not start before the runs.
-    pub(crate) needs_kafka: bool,
-    pub(crate) resolved: Option<Resolved>,
+    pub needs_kafka: bool,
+    pub resolved: Option<Resolved>,
 }
 
 /// How root's rights differ from Docker's default.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Privileges {
+pub struct Privileges {
     /// Capabilities, as bit masks.
-    pub(crate) added: u64,
-    pub(crate) dropped: u64,
+    pub added: u64,
+    pub dropped: u64,
     /// `no-new-privileges`
-    pub(crate) are_final: bool,
+    pub are_final: bool,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Health {
+pub struct Health {
     /// As in a Compose file.
-    pub(crate) test: Vec<String>,
-    pub(crate) interval: Duration,
-    pub(crate) timeout: Duration,
-    pub(crate) start_period: Duration,
-    pub(crate) retries: u32,
+    pub test: Vec<String>,
+    pub interval: Duration,
+    pub timeout: Duration,
+    pub start_period: Duration,
+    pub retries: u32,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Resolved {
-    pub(crate) image: Stored,
+pub struct Resolved {
+    pub image: Stored,
     user: User,
-    pub(crate) stop_signal: u8,
+    pub stop_signal: u8,
 }
 
 impl Health {
@@ -95,7 +97,7 @@ impl Health {
         ];
         for (time, of_image, default) in times {
             let first = [*time, Duration::from_nanos(of_image)].into_iter().find(|time| !time.is_zero());
-            *time = first.unwrap_or(default).min(crate::MAX_TIME_LIMIT);
+            *time = first.unwrap_or(default).min(LONGEST_HEALTH_TIME);
         }
         self.retries = [self.retries, own.retries].into_iter().find(|retries| *retries > 0).unwrap_or(3);
 
@@ -124,13 +126,13 @@ impl Container {
         Ok(Container { images: vec![name.to_owned()], ..Container::default() })
     }
 
-    pub(crate) fn find(&self, library: &Library) -> Result<Arc<Image>, String> {
+    pub fn find(&self, library: &Library) -> Result<Arc<Image>, String> {
         let other = |why| self.images[1..].iter().find_map(|name| library.find(name).ok()).ok_or(why);
         library.find(&self.images[0]).or_else(other).map_err(|why| format!("image {}: {why}", self.images[0]))
     }
 
     /// Completes itself from its image. Returns the command and all variables.
-    pub(crate) fn resolve(
+    pub fn resolve(
         &mut self,
         image: &Image,
         name: &String,
@@ -172,7 +174,7 @@ impl Container {
     }
 
     /// How its guest starts. `is_new` says that it replaces the container of the last start.
-    pub(crate) fn start(&self, is_new: bool) -> sim_guest::Container {
+    pub fn start(&self, is_new: bool) -> sim_guest::Container {
         let user = self.resolved.as_ref().map(|resolved| resolved.user.clone()).unwrap_or_default();
         sim_guest::Container {
             user: user.id,

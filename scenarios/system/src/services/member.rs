@@ -1,4 +1,4 @@
-//! What runs on one host of an application.
+//! What runs on one host.
 
 use super::container::Container;
 use broker_types::lean::LeanSet;
@@ -8,9 +8,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// A service has to listen on its port after this long.
-pub(crate) const READY_TIME: Duration = Duration::from_secs(120);
+pub const READY_TIME: Duration = Duration::from_secs(120);
 /// It counts as ready this much later, because a server can listen before it answers.
-pub(crate) const WARMING_UP: Duration = Duration::from_secs(1);
+pub const WARMING_UP: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Role {
@@ -31,32 +31,32 @@ pub struct Member {
     pub name: String,
     pub service: Option<String>,
     /// Among the instances of its service, from 1.
-    pub(crate) number: u32,
+    pub number: u32,
     pub role: Role,
-    pub(crate) command: Vec<String>,
-    pub(crate) setup: Option<Vec<String>>,
+    pub command: Vec<String>,
+    pub setup: Option<Vec<String>>,
     /// The port on which the service listens when it is ready.
-    pub(crate) port: Option<u16>,
+    pub port: Option<u16>,
     /// The ports on the loopback interfaces of other hosts that lead to it, each with its own port.
-    pub(crate) published: Vec<(u16, u16)>,
+    pub published: Vec<(u16, u16)>,
     /// More names of its service.
-    pub(crate) aliases: Vec<String>,
+    pub aliases: Vec<String>,
     /// The indexes of the members that it waits for.
-    pub(crate) after: Vec<usize>,
-    pub(crate) environment: Vec<(String, String)>,
+    pub after: Vec<usize>,
+    pub environment: Vec<(String, String)>,
     /// The folder of its file. It is also its working folder, unless it has a container.
-    pub(crate) folder: Option<PathBuf>,
+    pub folder: Option<PathBuf>,
     /// The hosts and ports of `kafka.addresses`.
-    pub(crate) brokers: Vec<(String, u16)>,
+    pub brokers: Vec<(String, u16)>,
     /// The names that it can resolve besides those of brokers. `None` for the names of all members.
-    pub(crate) peers: Option<Vec<(String, Peer)>>,
-    pub(crate) missing_servers: Vec<MissingServer>,
-    pub(crate) container: Option<Container>,
+    pub peers: Option<Vec<(String, Peer)>>,
+    pub missing_servers: Vec<MissingServer>,
+    pub container: Option<Container>,
 }
 
 /// What a name leads to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) enum Peer {
+pub enum Peer {
     /// The service of the member with this index.
     Member(usize),
     /// The engine's host, with the published ports.
@@ -66,12 +66,12 @@ pub(crate) enum Peer {
 
 /// A server in the container of a broker, which the simulated cluster does not replace.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct MissingServer {
-    pub(crate) host: String,
-    pub(crate) port: u16,
+pub struct MissingServer {
+    pub host: String,
+    pub port: u16,
     /// Such as `schema registry`.
-    pub(crate) what: String,
-    pub(crate) service: String,
+    pub what: String,
+    pub service: String,
 }
 
 impl MissingServer {
@@ -86,7 +86,7 @@ impl MissingServer {
 }
 
 /// The command that runs a line. Without the trap, SIGTERM would end the shell at once, and its children with it.
-pub(crate) fn in_shell(line: &str) -> Vec<String> {
+pub fn in_shell(line: &str) -> Vec<String> {
     vec!["/bin/sh".to_owned(), "-c".to_owned(), format!("trap exit TERM; {line}")]
 }
 
@@ -113,13 +113,13 @@ impl Member {
     }
 
     /// Each address under which one of the members reaches a broker.
-    pub(crate) fn all_brokers(members: &[Member]) -> Vec<(String, u16)> {
+    pub fn all_brokers(members: &[Member]) -> Vec<(String, u16)> {
         let mut seen = LeanSet::new();
         members.iter().flat_map(|member| &member.brokers).filter(|address| seen.insert(*address)).cloned().collect()
     }
 
     /// Whether its loopback interface leads to no other host, as in a container of Compose.
-    pub(crate) fn is_isolated(&self) -> bool {
+    pub fn is_isolated(&self) -> bool {
         self.container.as_ref().is_some_and(|container| container.is_of_compose && !container.is_on_host)
     }
 
@@ -136,22 +136,22 @@ impl Member {
         [&self.command].into_iter().chain(&self.setup).chain(health).map(Vec::as_slice)
     }
 
-    pub(crate) fn health(&self) -> Option<&super::container::Health> {
+    pub fn health(&self) -> Option<&super::container::Health> {
         self.container.as_ref()?.health.as_ref()
     }
 
     /// Whether it is ready only when it listens on its port, or is healthy.
-    pub(crate) fn has_probe(&self) -> bool {
+    pub fn has_probe(&self) -> bool {
         self.port.is_some() || self.health().is_some()
     }
 
     /// How long it may take to become ready.
-    pub(crate) fn ready_time(&self) -> Duration {
+    pub fn ready_time(&self) -> Duration {
         self.health().map_or(READY_TIME, |health| health.patience().max(READY_TIME))
     }
 
     /// The signal that asks it to stop.
-    pub(crate) fn stop_signal(&self) -> u8 {
+    pub fn stop_signal(&self) -> u8 {
         const SIGTERM: u8 = 15;
         self.container.as_ref().and_then(|inner| inner.resolved.as_ref()).map_or(SIGTERM, |inner| inner.stop_signal)
     }

@@ -10,17 +10,17 @@ const OF_TMPFS: u32 = 0o1777;
 const NEW_FOLDER: Access = Access { mode: 0o755, owner: (0, 0) };
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Mount {
+pub struct Mount {
     /// The path in the container.
-    pub(crate) target: PathBuf,
-    pub(crate) kind: Kind,
-    pub(crate) is_read_only: bool,
+    pub target: PathBuf,
+    pub kind: Kind,
+    pub is_read_only: bool,
     /// What identifies its files, if other containers see their changes.
-    pub(crate) shared_as: Option<PathBuf>,
+    pub shared_as: Option<PathBuf>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) enum Kind {
+pub enum Kind {
     /// A relative source counts from the folder of its member.
     Bind(PathBuf),
     /// An anonymous volume has no name.
@@ -39,12 +39,12 @@ impl Kind {
 }
 
 impl Mount {
-    pub(crate) fn new(target: impl Into<PathBuf>, kind: Kind) -> Self {
+    pub fn new(target: impl Into<PathBuf>, kind: Kind) -> Self {
         Mount { target: target.into(), kind, is_read_only: false, shared_as: None }
     }
 
     /// Follows the image's links in the target, and takes the defaults that depend on the image.
-    pub(crate) fn resolve(&mut self, image: &Image) -> Result<(), String> {
+    pub fn resolve(&mut self, image: &Image) -> Result<(), String> {
         self.target = image.resolve(&self.target.to_string_lossy())?.into();
         if let Kind::Memory { mode: mode @ None, .. } = &mut self.kind {
             *mode = image.mode_of(&self.target);
@@ -58,7 +58,7 @@ impl Mount {
     }
 
     /// `folder` is that of its member.
-    pub(crate) fn content(&self, folder: &Path) -> Content {
+    pub fn content(&self, folder: &Path) -> Content {
         match &self.kind {
             Kind::Bind(source) => Content::Bind(beside(folder, source)),
             Kind::Volume { content, .. } => content.clone(),
@@ -82,7 +82,7 @@ impl Mount {
 }
 
 /// Joins two paths, and removes each `..` together with the name before it.
-pub(crate) fn beside(folder: &Path, path: impl AsRef<Path>) -> PathBuf {
+pub fn beside(folder: &Path, path: impl AsRef<Path>) -> PathBuf {
     let mut plain = PathBuf::new();
     for part in folder.join(path).components() {
         if part == Component::ParentDir { _ = plain.pop() } else { plain.push(part) }

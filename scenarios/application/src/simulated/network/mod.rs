@@ -1,7 +1,6 @@
-//! The connections of simulated processes, to the brokers and to each other.
+//! The connections of simulated processes to the brokers.
 
 mod pipe;
 mod relay;
 pub(crate) mod socket;
-pub(crate) mod tap;
 pub(crate) mod tls;

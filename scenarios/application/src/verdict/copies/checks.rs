@@ -85,7 +85,7 @@ impl Feed {
         let has_ended_early = activity.habits.has_tried_to_commit() && !without_copy().any(is_past);
         let hint = if missing == all { self.hint(seen, activity) } else { None };
 
-        let refused = activity.notices.cause();
+        let refused = activity.processes.notices.cause();
         let case = Case { copies: self, seen, wanted, keeps_values, has_ended_early, traces, doubt, refused };
         case.complete(
             &|index| due == Due::All || due == Due::Committed && is_past(&case.wanted[index]),

@@ -152,7 +152,7 @@ impl Hunter {
         );
         parts.extend((!self.may_shape_input).then(|| "plain input".to_owned()));
         if let ClientSpec::Simulated(application) = &self.base.clients {
-            parts.extend(application.members.iter().filter_map(|member| member.service.clone()));
+            parts.extend(application.deployment.members.iter().filter_map(|member| member.service.clone()));
         }
         format!("hunt {:016x}", xxhash_rust::xxh3::xxh3_64(parts.join("\n").as_bytes()))
     }

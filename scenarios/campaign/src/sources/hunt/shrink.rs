@@ -54,7 +54,7 @@ impl Attempt {
         let faults = self.run.report.run.faults.iter().filter(|fault| fault.kind == action.kind());
         let services = faults.filter_map(|fault| {
             let Some(Client::Instance(name)) = &fault.hit.client else { return None };
-            application.members.iter().find(|member| member.name == *name)?.service.clone()
+            application.deployment.members.iter().find(|member| member.name == *name)?.service.clone()
         });
         services.collect()
     }
@@ -191,7 +191,8 @@ impl Hunter {
             return vec!["That happened without any fault, once the input came over time.".to_owned()];
         }
         // Only a single command can run in real time.
-        let is_command = matches!(&failed.spec.clients, ClientSpec::Simulated(clients) if clients.system.is_none());
+        let is_command =
+            matches!(&failed.spec.clients, ClientSpec::Simulated(clients) if clients.deployment.file.is_none());
         let has_real_time = match failed.spec.scenario.cluster.software {
             Software::BuiltIn { .. } | Software::Described(_) => is_command,
             Software::Apache(_) => false,

@@ -13,11 +13,11 @@ use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
 use reports::AssumptionKind::NotSearched;
 use scenarios_application::Finished;
-use scenarios_application::simulated::Role;
 use scenarios_file::{Action, ClientKind, NoArguments, Scenario, Step, Trigger};
 use scenarios_program::{Error, Result};
 use scenarios_runner::phases::BUG_OF_TRIAL;
 use scenarios_spec::{ClientSpec, RunSpec};
+use scenarios_system::Role;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -143,7 +143,7 @@ fn subject_of(hunter: &Hunter, without_faults: &Finished) -> Subject {
     let mut system = System { conversations: without_faults.conversations.clone(), ..System::default() };
     system.http_conversations.clone_from(&without_faults.http_conversations);
     if let ClientSpec::Simulated(application) = &hunter.base.clients {
-        let supervised = application.members.iter().filter(|member| member.role == Role::Service);
+        let supervised = application.deployment.members.iter().filter(|member| member.role == Role::Service);
         let containers = supervised.clone().filter(|member| member.image().is_some());
         system.containers.extend(containers.filter_map(|member| member.service.clone()));
         system.supervised.extend(supervised.filter_map(|member| member.service.clone()));

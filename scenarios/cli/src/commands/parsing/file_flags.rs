@@ -7,8 +7,8 @@ use broker_types::OneLine;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
-use scenarios_application::simulated::read_system;
 use scenarios_program::Error;
+use scenarios_system::system_file::read_system;
 use std::ffi::OsString;
 use std::path::Path;
 

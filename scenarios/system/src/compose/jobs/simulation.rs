@@ -3,11 +3,11 @@
 use super::PROGRAM_FOLDERS;
 use super::files::JobFiles;
 use crate::Exit;
+use crate::compose::mounts::mounts;
+use crate::compose::resolve::Resolved;
+use crate::processes::environment::read_disk;
+use crate::processes::process::keep_end;
 use crate::services::mount::Kind;
-use crate::simulated::compose::mounts::mounts;
-use crate::simulated::compose::resolve::Resolved;
-use crate::simulated::environment::read_disk;
-use crate::simulated::instance::keep_end;
 use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::lean::LeanMap;
 use scenarios_file::compose::Service;

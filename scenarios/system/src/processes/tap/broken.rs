@@ -77,7 +77,7 @@ impl Breaker {
         let respond = async move {
             if writer.write(response.into()).await.is_ok() {
                 let _ = std::future::poll_fn(|cx| writer.0.poll_shutdown(cx)).await;
-                crate::connection::discard_rest(&mut reader).await;
+                crate::processes::discard_rest(&mut reader).await;
             }
         };
         self.env.spawn("response", Box::pin(respond));

@@ -1,7 +1,6 @@
-//! Recognizes plain HTTP/1 on a server's connection, and records the inputs in the requests that the server accepts.
+//! Recognizes plain HTTP/1 on a server's connection, and reports the requests that the server accepts.
 
-use crate::Outside;
-use crate::input::sightings::Kind;
+use crate::processes::process::Owner;
 use broker_env::{File, StreamWriter, TcpTimeouts, WriteHalf};
 use bytes::Bytes;
 use scenarios_file::ConnectionEnd;
@@ -44,17 +43,16 @@ impl Received {
         request.extend_from_slice(&bytes[..bytes.len().min(room)]);
     }
 
-    /// Returns a writer for the member `server` that notices its responses.
-    pub(super) fn watch(&self, inner: WriteHalf, server: usize, outside: Arc<Outside>) -> WriteHalf {
-        WriteHalf(Box::new(Responses { inner, received: self.clone(), server, outside }))
+    /// Returns a writer for the server that notices its responses.
+    pub(super) fn watch(&self, inner: WriteHalf, owner: Arc<dyn Owner>) -> WriteHalf {
+        WriteHalf(Box::new(Responses { inner, received: self.clone(), owner }))
     }
 }
 
 struct Responses {
     inner: WriteHalf,
     received: Received,
-    server: usize,
-    outside: Arc<Outside>,
+    owner: Arc<dyn Owner>,
 }
 
 impl Responses {
@@ -62,13 +60,8 @@ impl Responses {
         let start = Vec::from_iter(written.iter().flatten().copied().take("HTTP/1.1 2".len()));
         let Some([_, b' ', class @ b'2'..=b'5']) = start.strip_prefix(b"HTTP/1.") else { return };
         let request = std::mem::take(&mut *self.received.lock());
-        if let Some(identifiers) = &self.outside.identifiers
-            && *class == b'2'
-            && WRITES.iter().any(|start| request.starts_with(start))
-        {
-            let member = &self.outside.members()[self.server];
-            let name = member.service.as_ref().unwrap_or(&member.name);
-            self.outside.activity().endpoints.add(Kind::Endpoint, name, identifiers.find(&request));
+        if *class == b'2' && WRITES.iter().any(|start| request.starts_with(start)) {
+            self.owner.accepted_http_write(&request);
         }
     }
 }

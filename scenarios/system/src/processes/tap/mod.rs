@@ -5,7 +5,8 @@
 mod broken;
 mod http;
 
-use crate::Outside;
+use super::process::Owner;
+use crate::log::SharedLog;
 use broken::Breaker;
 use broker_env::{Completion, Connection, ReadHalf, SharedEnv, StreamReader, Timer};
 use bytes::BytesMut;
@@ -35,7 +36,9 @@ pub(crate) struct Way {
     /// Of the receiver.
     pub(crate) env: SharedEnv,
     pub(crate) scene: Scene,
-    pub(crate) outside: Arc<Outside>,
+    pub(crate) log: SharedLog,
+    /// Of the receiver.
+    pub(crate) owner: Arc<dyn Owner>,
 }
 
 /// What the faults do with a message now.
@@ -97,7 +100,7 @@ impl Way {
         let (breaker, mut writer) = Breaker::new(self.env.clone(), connection.writer);
         let received = http::Received::default();
         if !self.is_answer {
-            writer = received.watch(writer, self.ends.1, self.outside.clone());
+            writer = received.watch(writer, self.owner.clone());
         }
         let inner = Some(connection.reader);
         let message = BytesMut::new();
@@ -107,14 +110,15 @@ impl Way {
 
     /// Returns the number of a new message, and whether a step waits for messages.
     fn announce(&self) -> (u64, bool) {
-        let mut activity = self.outside.activity();
-        activity.messages += 1;
-        activity.conversations.entry(self.ends).or_default()[usize::from(self.is_answer)] += 1;
+        let number = self.log.with(|log| {
+            log.conversations.entry(self.ends).or_default()[usize::from(self.is_answer)] += 1;
+            log.messages += 1;
+            log.messages
+        });
 
         let (from, to) = if self.is_answer { (self.ends.1, self.ends.0) } else { self.ends };
-        let event =
-            Happened { instance: Some(to), message: Some((activity.messages, from)), ..EventKind::Message.into() };
-        (activity.messages, self.scene.shared.events(|events| events.announce(event)))
+        let event = Happened { instance: Some(to), message: Some((number, from)), ..EventKind::Message.into() };
+        (number, self.scene.shared.events(|events| events.announce(event)))
     }
 
     /// Applies the faults to the `length` undelivered bytes of a message. A single byte has no middle.
@@ -197,7 +201,7 @@ impl StreamReader for Tap {
                 None => {
                     let (number, is_watched) = self.way.announce();
                     self.number = Some(number);
-                    self.way.outside.activity().http_conversations.extend(is_http.then_some(self.way.ends));
+                    self.way.log.with(|log| log.http_conversations.extend(is_http.then_some(self.way.ends)));
                     if is_watched {
                         self.wait_for(TURN_OF_STEPS);
                     }

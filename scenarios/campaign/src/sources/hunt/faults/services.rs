@@ -3,13 +3,13 @@
 use super::durations::{BEYOND_SESSION, DOWN, LONG_OUTAGE};
 use crate::steps::{self, command_down, command_pause, node_fault};
 use crate::swarm::Dice;
-use scenarios_application::Conversations;
 use scenarios_file::ConnectionEnd::{Close, Reset, Silence, TooManyRequests, Unavailable};
 use scenarios_file::MessagePoint::{End, Middle, Start};
 use scenarios_file::{
     Action, BreakConnection, CommandDelays, CommandDown, CommandPause, Event, EventKind, NoArguments,
 };
 use scenarios_file::{NodeFault, SimDuration, Step, Target};
+use scenarios_system::log::Conversations;
 
 /// The protocols are unknown, so a fault comes at this many messages. One of them is then likely to be that of a commit.
 const SHOTS: u64 = 3;

@@ -37,12 +37,12 @@ impl Past {
             None if folder.has(MACHINE) => Arc::new(read_record(folder.path)?),
             None => return Ok(None),
         };
-        let own = application.as_deref().map_or_else(Place::of_this_process, Application::places);
+        let own = application.as_deref().map_or_else(Place::of_this_process, |own| own.deployment.places());
         let (places, mut variables) = (Places::new(&record.places, &own), Changes::default());
         if let Some((application, inputs)) = application.zip(recorded.inputs()) {
             application.move_to(&record, inputs, &places);
-            (application.environment, variables) =
-                variables::restore(&record, &application.environment, &places, folder.bundle.is_some());
+            (application.deployment.environment, variables) =
+                variables::restore(&record, &application.deployment.environment, &places, folder.bundle.is_some());
         }
 
         let search_path = std::env::var_os("PATH").unwrap_or_default();

@@ -1,0 +1,12 @@
+//! Runs the members of a deployment as guests, and connects them to each other.
+
+pub mod environment;
+pub(crate) mod exit;
+pub mod host_names;
+pub mod process;
+mod tap;
+
+/// Reads until the connection ends.
+pub async fn discard_rest(reader: &mut broker_env::ReadHalf) {
+    while reader.read(&mut bytes::BytesMut::new()).await.is_ok_and(|count| count > 0) {}
+}
