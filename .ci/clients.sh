@@ -2,9 +2,10 @@
 # Installs unmodified Kafka clients, and then runs tests or benchmarks with them.
 #
 #   .ci/clients.sh --pytest ARGS       runs pytest, by default on {broker/server,scenarios}/tests/clients
-#   .ci/clients.sh                     runs the checks in clients.py
+#   .ci/clients.sh                     runs the tests in broker/server/tests/interop; other arguments go to pytest
 #   .ci/clients.sh --kills 20          kills more brokers in them
 #   .ci/clients.sh --only dev,kill     some of them: bad-input, dev, processes, groups, transactions, kill, full-disk
+#   .ci/clients.sh --install           only installs the clients that those tests need
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only apache-cost  a benchmark of a seed on Apache Kafka, beside a cold run and a real cluster
 #   .ci/clients.sh --only apache-election-cost  a benchmark of leader elections per CPU-minute on Apache Kafka
@@ -117,6 +118,8 @@ fi
 [[ $* != *tiered-cost* || -f $TIERED_PLUG_IN ]] || (cd "$here/kafka" && mvn -B -q dependency:copy \
   -DoutputDirectory="$home/plug-in" -Dartifact=org.apache.kafka:kafka-storage:4.3.1:jar:test >&2)
 
+[ "${1:-}" != --install ] || exit 0
+
 if [ -z "${TRIAL:-}" ] && [[ $* =~ --pytest|(agent|apache|election|guest|serve|system|replay)-cost ]]; then
   (cd "$here/.." && cargo build -q -p scenarios --bin trial)
   TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/debug/trial")
@@ -129,6 +132,11 @@ if [ -z "${BROKER:-}" ]; then
   BROKER=$target/debug/broker
 fi
 export BROKER
-[ "${1:-}" != --pytest ] ||
-  exec "$home/venv/bin/python" -B -m pytest -c "$here/pytest.ini" --rootdir "$here/.." "${@:2}"
-exec "$home/venv/bin/python" -B "$here/clients.py" "$@"
+
+pytest=("$home/venv/bin/python" -B -m pytest -c "$here/pytest.ini" --rootdir "$here/..")
+case $* in
+  --pytest*) exec "${pytest[@]}" "${@:2}" ;;
+  *-cost*) exec "$home/venv/bin/python" -B "$here/benchmarks.py" "$@" ;;
+  *) exec "${pytest[@]}" --verbose --no-header --tb=short -o console_output_style=times \
+    -o tmp_path_retention_policy=failed "$here/../broker/server/tests/interop" "$@" ;;
+esac

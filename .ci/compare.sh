@@ -15,7 +15,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$(readlink -f "$0")")" && pwd)
 home=${CI_CLIENTS_HOME:-${XDG_CACHE_HOME:-$HOME/.cache}/kafka-trial-clients}
 # clients.sh installs the clients.
-[ -x "$home/venv/bin/python" ] && command -v kcat >/dev/null || "$here/clients.sh" --only ""
+[ -x "$home/venv/bin/python" ] && command -v kcat >/dev/null || "$here/clients.sh" --install
 stamp=$(cksum < "$here/kafka/broker.xml")
 if [ -z "${KAFKA_LIBS:-}" ] && [ "$(cat "$home/kafka-broker/stamp" 2>/dev/null)" != "$stamp" ]; then
   rm -rf "$home/kafka-broker"

@@ -1,5 +1,6 @@
-"""Clusters of our brokers and the tally of checks, for clients.py and its parts."""
+"""Clusters of our brokers and Kafka's own tools, for the tests and benchmarks with unmodified clients."""
 
+import contextlib
 import os
 import pathlib
 import re
@@ -7,57 +8,14 @@ import signal
 import socket
 import subprocess
 import time
-import traceback
 
 from confluent_kafka.admin import AdminClient
 
 BROKER = os.environ["BROKER"]
 KAFKA_LIBS = os.environ["KAFKA_LIBS"]
+TUTORIALS = pathlib.Path(__file__).parent / "tutorials"
 # The clients send fixed timestamps, which are older than the default retention.
 KEEP_RECORDS = "log.retention.ms=-1"
-
-
-# ---------------------------------------------------------------- checks
-
-class Failed(Exception):
-    """A failed check."""
-
-
-class Tally:
-    def __init__(self):
-        self.passed, self.failed, self.skipped = 0, 0, 0
-        self.failures = []
-
-    def check(self, sentence, proof, *args):
-        began = time.monotonic()
-        try:
-            note = proof(*args)
-            self.passed += 1
-            verdict = "ok  "
-        except Exception as error:  # any exception of a client is a failure
-            self.failed += 1
-            verdict = "FAIL"
-            note = f"{type(error).__name__}: {error}"
-            if not isinstance(error, Failed):
-                traceback.print_exc()
-        spent = time.monotonic() - began
-        line = f"{verdict} {sentence} ({spent:.1f} s{', ' + str(note) if note else ''})"
-        print(line, flush=True)
-        if verdict == "FAIL":
-            self.failures.append(line)
-        return verdict == "ok  "
-
-    def skip(self, sentence, why):
-        self.skipped += 1
-        print(f"skip {sentence} ({why})", flush=True)
-
-
-TALLY = Tally()
-
-
-def expect(holds, *facts):
-    if not holds:
-        raise Failed(" ".join(str(fact) for fact in facts))
 
 
 def until(seconds, what, holds):
@@ -67,14 +25,14 @@ def until(seconds, what, holds):
         if last is True:
             return
         if time.monotonic() > deadline:
-            raise Failed(f"not in {seconds} s: {what}; last seen: {last}")
+            raise AssertionError(f"not in {seconds} s: {what}; last seen: {last}")
         time.sleep(0.05)
 
 
 def run(args, stdin=None, timeout=60, ok=True):
-    done = subprocess.run(args, input=stdin, capture_output=True, timeout=timeout)
+    done = subprocess.run(args, input=stdin, capture_output=True, timeout=timeout, check=False)
     if ok and done.returncode != 0:
-        raise Failed(f"{args[0]} exits {done.returncode}: {done.stderr.decode(errors='replace')[-600:]}")
+        raise AssertionError(f"{args[0]} exits {done.returncode}: {done.stderr.decode(errors='replace')[-600:]}")
     return done
 
 
@@ -96,15 +54,13 @@ class Process:
 
     def __init__(self, name, args, folder):
         self.name, self.folder = name, folder
-        self.out = open(folder / f"{name}.out", "ab")
-        self.err = open(folder / f"{name}.err", "ab")
-        self.began = time.monotonic()
-        self.process = subprocess.Popen(args, stdout=self.out, stderr=self.err, stdin=subprocess.DEVNULL)
+        with open(folder / f"{name}.out", "ab") as out, open(folder / f"{name}.err", "ab") as err:
+            self.process = subprocess.Popen(args, stdout=out, stderr=err, stdin=subprocess.DEVNULL)
 
     def wait_for(self, text, seconds=30, times=1):
         def there():
             if self.process.poll() is not None:
-                raise Failed(f"{self.name} ended with {self.process.returncode}: {self.last_error()}")
+                raise AssertionError(f"{self.name} ended with {self.process.returncode}: {self.last_error()}")
             output = (self.folder / f"{self.name}.out").read_text()
             return output.count(text) >= times or output[-200:]
         until(seconds, f"{self.name} prints {text!r}", there)
@@ -120,19 +76,11 @@ class Process:
         except subprocess.TimeoutExpired:
             self.process.kill()
             self.process.wait()
-            raise Failed(f"{self.name} does not end after {seconds} s: {self.last_error()}") from None
-
-    def rss_mib(self):
-        for line in pathlib.Path(f"/proc/{self.process.pid}/status").read_text().splitlines():
-            if line.startswith("VmRSS"):
-                return round(int(line.split()[1]) / 1024, 1)
-        return 0
+            raise AssertionError(f"{self.name} does not end after {seconds} s: {self.last_error()}") from None
 
 
 class Dev:
     """`broker dev`: three brokers and a controller in one process."""
-
-    name = "dev"
 
     def __init__(self, folder):
         self.folder = folder
@@ -141,6 +89,7 @@ class Dev:
         self.ports = [base, base + 1, base + 2]
         self.bootstrap = ",".join(f"127.0.0.1:{port}" for port in self.ports)
         self.data = folder / "dev-data"
+        self.process = None
 
     def start(self):
         args = [BROKER, "dev", "--port", str(self.ports[0]), "--dir", str(self.data)]
@@ -149,23 +98,21 @@ class Dev:
         self.process = Process("dev", [*args, "--log", "warn"], self.folder)
         self.process.wait_for("are ready after")
         output = (self.folder / "dev.out").read_text()
-        return re.search(r"ready after \d+ ms", output)[0] + f", {self.process.rss_mib()} MiB"
+        assert re.search(r"ready after \d+ ms", output), output
 
     def stop(self):
         code = self.process.end()
-        expect(code == 0, "exit", code, self.process.last_error())
+        assert code == 0, f"exit {code} {self.process.last_error()}"
 
     def kill(self):
-        self.process.process.kill()
+        if self.process is not None:
+            self.process.end(signal.SIGKILL)
 
     def broker_dirs(self):
         return [self.data / f"broker-{id}" for id in (1, 2, 3)]
 
     def metadata_dirs(self):
         return [self.data / "controller-3001", *self.broker_dirs()]
-
-    def rss(self):
-        return f"{self.process.rss_mib()} MiB in one process"
 
 
 def is_free(port):
@@ -180,8 +127,6 @@ def is_free(port):
 
 class Processes:
     """Three `broker start` processes, each broker and controller."""
-
-    name = "processes"
 
     def __init__(self, folder, overrides=(), inside=None, binary=BROKER):
         self.folder = folder
@@ -217,19 +162,16 @@ class Processes:
         return self.folder / f"{id}.properties"
 
     def launch(self, id):
-        args = [*self.inside.get(id, []), self.binaries[id], "start", "-c", str(self.properties(id)), "--log", os.environ.get("CLIENTS_LOG", "info"),
-                "--metrics", f"127.0.0.1:{self.metrics_ports[id - 1]}"]
+        args = [*self.inside.get(id, []), self.binaries[id], "start", "-c", str(self.properties(id))]
+        args += ["--log", os.environ.get("CLIENTS_LOG", "info"), "--metrics", f"127.0.0.1:{self.metrics_ports[id - 1]}"]
         self.processes[id] = Process(f"broker-{id}", args, self.folder)
 
     def start(self):
-        began = time.monotonic()
         for id in (1, 2, 3):
             self.launch(id)
         for id in (1, 2, 3):
             self.processes[id].wait_for("is ready after")
-        took = time.monotonic() - began
         self.await_isr([])
-        return f"all three ready after {took * 1000:.0f} ms, {self.rss()}"
 
     def restart(self, id):
         lives = self.lives(id)
@@ -262,20 +204,28 @@ class Processes:
         for process in self.processes.values():
             process.process.send_signal(signal.SIGTERM)
         codes = [process.end(None) for process in self.processes.values()]
-        expect(codes == [0, 0, 0], "exits", codes, *(one.last_error() for one in self.processes.values()))
+        assert codes == [0, 0, 0], f"exits {codes} {[node.last_error() for node in self.processes.values()]}"
 
     def kill(self):
         for process in self.processes.values():
-            if process.process.poll() is None:
-                process.process.kill()
+            process.process.kill()
+        for process in self.processes.values():
+            process.process.wait()
 
     def broker_dirs(self):
         return [self.dir(id) for id in (1, 2, 3)]
 
     metadata_dirs = broker_dirs
 
-    def rss(self):
-        return " + ".join(str(self.processes[id].rss_mib()) for id in (1, 2, 3)) + " MiB"
+
+@contextlib.contextmanager
+def running(cluster):
+    """Starts a cluster, and kills it at the end of the context."""
+    try:
+        cluster.start()
+        yield cluster
+    finally:
+        cluster.kill()
 
 
 # ---------------------------------------------------------------- Kafka's own tools

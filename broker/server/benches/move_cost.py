@@ -12,7 +12,7 @@ from compare import Cluster, cpu_seconds, warm_rounds
 from confluent_kafka.admin import AdminClient, NewTopic
 from loads import measured
 from tables import print_table
-from testbed import expect, java, until
+from testbed import java, until
 
 RECORD, RECORDS = 1 << 14, 1 << 16
 THROTTLE = 32 << 20
@@ -49,7 +49,7 @@ def measure(cluster: Cluster) -> tuple[float | None, float]:
     for number in range(RECORDS):
         producer.produce("moved", bytes(RECORD))
         if number % 4096 == 4095:
-            expect(producer.flush(300) == 0, "records are left in the producer")
+            assert producer.flush(300) == 0, "records are left in the producer"
     targets = itertools.cycle([2, 3, 1])
 
     def move_on() -> int:

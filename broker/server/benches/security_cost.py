@@ -14,7 +14,7 @@ from confluent_kafka import admin as kafka_admin
 from credentials import AUTHORIZER, make_certificates, stores
 from loads import Round, measured
 from tables import print_table
-from testbed import expect, run
+from testbed import run
 
 RECORDS, RECORD = 250_000, 1024
 ACLS = 1000
@@ -63,9 +63,9 @@ def one_round(cluster: compare.Cluster, settings: dict[str, str], topic: str) ->
         for number in range(RECORDS):
             producer.produce(topic, value, partition=number % 3)
             if number % 50_000 == 49_999:
-                expect(producer.flush(300) == 0, "records are left in the producer")
+                assert producer.flush(300) == 0, "records are left in the producer"
         read = run(["kcat", "-C", "-q", "-e", "-t", topic, "-f", "."], timeout=300).stdout
-        expect(len(read) == RECORDS, len(read), "records were read")
+        assert len(read) == RECORDS, f"{len(read)} records were read"
         return RECORDS
 
     cost = measured(cluster, work)

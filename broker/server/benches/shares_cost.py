@@ -13,7 +13,6 @@ from loads import Round, measured
 from share_groups import QUICK, start_at_the_beginning
 from single import Single
 from tables import print_table
-from testbed import expect
 
 RECORDS = 2_000_000
 SETTINGS = [*QUICK, *(f"share.coordinator.state.topic.{key}=1" for key in ("replication.factor", "min.isr"))]
@@ -25,7 +24,7 @@ def fill(node: Single) -> None:
     for number in range(RECORDS):
         producer.produce("jobs", bytes(100), partition=number % 4)
         if number % 50_000 == 49_999:
-            expect(producer.flush(300) == 0, "records are left in the producer")
+            assert producer.flush(300) == 0, "records are left in the producer"
 
 
 def accept_all(node: Single, group: str, members: int) -> int:

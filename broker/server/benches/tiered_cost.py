@@ -17,7 +17,7 @@ from loads import Round, measured
 from object_store import SETTINGS, TIERED, Minio
 from single import Single
 from tables import print_table
-from testbed import expect, run, until
+from testbed import run, until
 
 RECORD, RECORDS = 1 << 14, 1 << 16
 ONE_REPLICA = [f"rlmm.config.remote.log.metadata.topic.{key}=1" for key in ("replication.factor", "min.isr")]
@@ -40,7 +40,7 @@ def fill(node: Single, topic: str, segment_mib: int, records: int = RECORDS) -> 
     for number in range(records):
         producer.produce(topic, bytes(RECORD))
         if number % 4096 == 4095:
-            expect(producer.flush(300) == 0, "records are left in the producer")
+            assert producer.flush(300) == 0, "records are left in the producer"
 
 
 def offload(node: Single, topic: str, records: int = RECORDS) -> None:
@@ -55,7 +55,7 @@ def kcat(node: Single, topic: str) -> list[str]:
 
 def copy_and_read(node: Single, topic: str) -> int:
     offload(node, topic)
-    expect(len(run(kcat(node, topic), timeout=600).stdout) == RECORDS, "records are missing")
+    assert len(run(kcat(node, topic), timeout=600).stdout) == RECORDS, "records are missing"
     return RECORDS
 
 
@@ -94,7 +94,7 @@ def round_trip_ms(node: Single, topic: str) -> float:
     for _ in range(20_000):
         began = time.monotonic()
         producer.produce(topic, bytes(1000))
-        expect(consumer.poll(60) is not None, "a record is missing")
+        assert consumer.poll(60) is not None, "a record is missing"
         times.append(time.monotonic() - began)
     consumer.close()
     return statistics.median(times) * 1000

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from confluent_kafka import Consumer, Producer, TopicPartition
-from testbed import KAFKA_LIBS, expect, free_ports
+from testbed import KAFKA_LIBS, free_ports
 from trials import NEWEST, trial
 
 SECONDS, RATE, SEEDS = 30, 10, 4
@@ -32,7 +32,7 @@ def cpu_seconds(work: Callable[[], object]) -> float:
 
 def simulate(folder: Path, *arguments: object) -> None:
     code, _, printed = trial(folder, *arguments, "cost.toml", "--kafka", NEWEST)
-    expect(code == 0 and "note:" not in printed, printed)
+    assert code == 0 and "note:" not in printed, printed
 
 
 def formatted(folder: Path, ports: list[int]) -> Iterator[Path]:
@@ -56,13 +56,13 @@ def real_cluster(files: list[Path], port: int) -> None:
         settings = {"bootstrap.servers": f"localhost:{port}", "log_level": 0}
         producer = Producer({**settings, "enable.idempotence": True})
         producer.produce("orders", b"first")
-        expect(producer.flush(120) == 0, "the real cluster did not start")
+        assert producer.flush(120) == 0, "the real cluster did not start"
         consumer = Consumer({**settings, "group.id": "none", "enable.auto.commit": False})
         consumer.assign([TopicPartition("orders", partition, 0) for partition in range(3)])
         for number in range(SECONDS * RATE):
             producer.produce("orders", bytes(256), partition=number % 3)
             time.sleep(1 / RATE)
-        expect(len(consumer.consume(SECONDS * RATE, timeout=30)) == SECONDS * RATE, "records are missing")
+        assert len(consumer.consume(SECONDS * RATE, timeout=30)) == SECONDS * RATE, "records are missing"
     finally:
         for node in nodes:
             node.kill()

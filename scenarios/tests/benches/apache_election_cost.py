@@ -3,7 +3,6 @@
 from pathlib import Path
 
 from apache_cost import cpu_seconds
-from testbed import expect
 from trials import NEWEST, trial
 
 SCENARIOS = ("dense-quick-storm", "dense-leader-crashes")
@@ -18,7 +17,7 @@ def measure(folder: Path, scenario: str, seed: int) -> tuple[int, float]:
 
     [report] = reports
     [progress] = [check for check in report["checks"] if check["id"] == "client-progress"]
-    expect(report["verdict"] == "pass" and progress["opportunities"] > 0, f"{scenario}: {report['reasons']} {progress}")
+    assert report["verdict"] == "pass" and progress["opportunities"] > 0, f"{scenario}: {report['reasons']} {progress}"
     return report["marks"]["leader-elected"], seconds
 
 

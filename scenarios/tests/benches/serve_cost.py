@@ -10,7 +10,7 @@ from pathlib import Path
 
 import confluent_kafka
 from tables import print_table
-from testbed import BROKER, expect
+from testbed import BROKER
 
 
 def measure(records: int = 300_000) -> None:
@@ -23,7 +23,7 @@ def measure(records: int = 300_000) -> None:
     start = time.monotonic()
     for _ in range(records - 1):
         producer.produce("load", b"x" * 100, on_delivery=lambda error, _: errors.append(error) if error else None)
-    expect(producer.flush(300) == 0 and not errors, errors[:1])
+    assert producer.flush(300) == 0 and not errors, errors[:1]
     writes = records / (time.monotonic() - start)
     consumer = confluent_kafka.Consumer({"bootstrap.servers": servers, "group.id": "load", "queued.min.messages": records + 1})
     consumer.assign([confluent_kafka.TopicPartition("load", partition, 0) for partition in range(3)])

@@ -4,28 +4,19 @@ The tests of a module share a cluster, and run in the order of the file. A step 
 so each test also runs alone.
 """
 
-import contextlib
 import os
 
 import pytest
-from testbed import BROKER, Processes
+from testbed import BROKER, Processes, running
 
 
 @pytest.fixture(scope="session")
 def running_cluster(tmp_path_factory):
     """A context manager that starts three nodes with the given settings, and kills them at its end."""
-    @contextlib.contextmanager
-    def running(settings=(), binary=BROKER):
-        cluster = Processes(tmp_path_factory.mktemp("cluster"), settings, binary=binary)
-        try:
-            cluster.start()
-            yield cluster
-        finally:
-            cluster.kill()
-            for node in cluster.processes.values():
-                node.process.wait()
+    def running_nodes(settings=(), binary=BROKER):
+        return running(Processes(tmp_path_factory.mktemp("cluster"), settings, binary=binary))
 
-    return running
+    return running_nodes
 
 
 @pytest.fixture(scope="session")
