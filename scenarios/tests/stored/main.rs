@@ -1,5 +1,6 @@
 //! `trial` opens the data that each of its releases stored.
 
+mod assumptions;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod guests;
 mod samples;
@@ -130,7 +131,7 @@ fn the_folder_of_a_run_is_replayed() {
 #[test]
 fn stored_scenarios_keep_the_former_defaults_and_the_files_of_users_do_not() {
     let read = |path: &Path| scenarios_file::check_for(ClientKind::Outside, path, None).unwrap().scenario;
-    for dir in unpacked(2..) {
+    for dir in unpacked(2..8) {
         let dir = dir.path();
         let stored = read(&dir.join("runs/no-fault/scenario.toml"));
         assert_eq!(stored.disk.model, Some(DiskModel::Torn));
@@ -140,11 +141,24 @@ fn stored_scenarios_keep_the_former_defaults_and_the_files_of_users_do_not() {
 
         assert_eq!(read(&dir.join("no-fault.toml")).defaults, Preset::Production);
     }
-    for dir in unpacked(7..) {
+    for dir in unpacked(7..8) {
         for file in
             ["shrunk-shards/acks-1-forbidden-a9c537f75b27a974/smallest.toml", "corpus/kept-da60919fac0b7032.toml"]
         {
             assert_eq!(read(&dir.path().join(file)).defaults, Preset::Short, "{file}");
+        }
+    }
+}
+
+#[test]
+fn saved_scenarios_keep_the_defaults_that_they_state() {
+    let read = |path: &Path| scenarios_file::check_for(ClientKind::Outside, path, None).unwrap().scenario;
+    for dir in unpacked(8..) {
+        for file in ["runs/no-fault/scenario.toml", "shrunk-shards/acks-1-forbidden-a9c537f75b27a974/smallest.toml"] {
+            let stored = read(&dir.path().join(file));
+            assert_eq!(stored.defaults, Preset::Production, "{file}");
+            assert_eq!(stored.disk.model, Some(DiskModel::Ordered), "{file}");
+            assert_eq!(stored.expect.allowed, Allowed::NoLoss, "{file}");
         }
     }
 }
@@ -283,7 +297,7 @@ fn a_stored_input_keeps_its_headers_its_times_and_its_bursts() {
 
 #[test]
 fn a_recording_and_a_command_keep_whether_the_application_changes_values() {
-    for (number, changes_values) in [(6, false), (7, true)] {
+    for (number, changes_values) in [(6, false), (7, true), (8, true)] {
         let dir = unpacked(number..=number).next().unwrap();
         let read = |file: &str| std::fs::read(dir.path().join(file)).unwrap();
         let recording = Recording::decode(&read("runs/serve/outside.bin")).unwrap();
@@ -345,6 +359,27 @@ fn the_shards_of_each_kind_of_campaign_are_merged_with_the_same_results() {
             let merged = trial_json(dir.path(), &format!("merge {kind}-shards --out merged"), code);
             assert_values_kept(kind, &json(&dir.path().join(format!("{kind}-merged.json"))), &merged);
         }
+    }
+}
+
+#[test]
+fn the_shards_of_suggested_fixes_keep_their_comparison() {
+    for dir in unpacked_with(8.., "cures-shards") {
+        let merged = trial_json(dir.path(), "merge cures-shards --out merged", 0);
+        assert_values_kept("cures", &json(&dir.path().join("cures-merged.json")), &merged);
+        assert_eq!(merged["cures"][0]["cure"], "acks=all");
+    }
+}
+
+#[test]
+fn the_failure_of_a_generated_scenario_is_merged_and_replayed() {
+    for dir in unpacked_with(8.., "generated-shards") {
+        let merged = trial_json(dir.path(), "merge generated-shards --out merged", 10);
+        assert_values_kept("generated", &json(&dir.path().join("generated-merged.json")), &merged);
+
+        let folder = merged["failures"][0]["folder"].as_str().unwrap();
+        exits_with(dir.path(), &format!("check {folder}"), &[10]);
+        exits_with(dir.path(), &format!("replay {folder}"), &[10, 13]);
     }
 }
 

@@ -10,8 +10,16 @@ use std::process::Command;
 use tempfile::TempDir;
 
 /// The commit and the number of each release.
-const RELEASES: [(&str, u8); 7] =
-    [("7e41871", 1), ("154ba51", 2), ("55cbfc5", 3), ("7e3fd76", 4), ("e153dd3", 5), ("8a84836", 6), ("18879126", 7)];
+const RELEASES: [(&str, u8); 8] = [
+    ("7e41871", 1),
+    ("154ba51", 2),
+    ("55cbfc5", 3),
+    ("7e3fd76", 4),
+    ("e153dd3", 5),
+    ("8a84836", 6),
+    ("18879126", 7),
+    ("1d0bb619", 8),
+];
 
 /// The folder of each release whose number is in the range.
 pub fn releases(numbers: impl RangeBounds<u8>) -> impl Iterator<Item = PathBuf> {

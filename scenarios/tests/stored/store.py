@@ -3,8 +3,8 @@
 
     store.py COMMIT PATH_OF_ITS_TRIAL SAMPLE...
 
-Name the samples whose format the release changed. They need confluent-kafka, kcat, cc and Node, and `kafka` also needs
-Java and Maven.
+Name the samples whose format the release changed. They need confluent-kafka, kcat, cc, Node and Docker Compose, and
+`kafka` also needs Java and Maven.
 """
 
 import argparse
@@ -33,6 +33,8 @@ COMPOSE = """services:
     volumes: ["data:/data"]
   dashboard:
     image: dashboard:1
+volumes:
+  data:
 """
 # The page's own module writes the link to a run of the playground.
 LINK_WRITER = """
@@ -91,7 +93,7 @@ class Release:
             self.run(command, "--shard", shard, "--out", f"{prefix}shards", *words, codes=(0, 10, 11))
         merged = self.run("merge", f"{prefix}shards", "--out", "merged", "--format", "json", codes=(code,))
         self.write(f"{prefix}merged.json", merged.stdout)
-        shutil.rmtree(self.out / "merged")
+        shutil.rmtree(self.out / "merged", ignore_errors=True)
 
 
 def catalog(release: Release) -> None:
@@ -147,7 +149,9 @@ def containers(release: Release) -> None:
         subprocess.run(["bash", SCENARIOS / "tests/inputs/image.sh", "images.tar"], cwd=folder, check=True)
         shutil.copy(Path(folder, "images.tar"), release.out)
 
-    release.write("compose.yaml", COMPOSE)
+    # The PATH of `trial` may lack Compose, so the file is normalized here.
+    normalize = ["docker-compose", "--project-name", "stored", "--file", "-", "config", "--no-path-resolution"]
+    release.write("compose.yaml", subprocess.check_output(normalize, input=COMPOSE, text=True))
     flags = ["--compose", "compose.yaml", "--service", "writer", "--images", "images.tar"]
     release.store_run("compose", "run", "no-fault.toml", *flags, "--check", "cat $KAFKA_TRIAL_HOSTS/writer/data/state")
     (release.out / "images.tar").unlink()
@@ -185,6 +189,35 @@ def shards(release: Release) -> None:
     release.store_shards("hunt-", 10, *hunt, *copies, f"{COPIER}; true")
 
 
+def assumptions(release: Release) -> None:
+    """Stores run folders and shards that together have each kind of assumption."""
+    release.write("topics.txt", "Topic: t\tPartitionCount: 1\tReplicationFactor: 3\tConfigs: min.insync.replicas=2\n")
+    release.write("misspelled.properties", "min.insync.replicas=2\nnum.partitons=2\n")
+    for name, file in [("topics", "topics.txt"), ("brokers", "misspelled.properties")]:
+        release.store_run(name, "run", "no-fault.toml", "--config", file)
+        release.store_shards(f"{name}-", 0, "explore", "no-fault.toml", "--runs", "2", "--config", file)
+
+    orders = [json.dumps({"key": "ann", "value": {"id": f"order-100{number}"}}) for number in range(4)]
+    release.write("orders.jsonl", "\n".join(orders) + "\n")
+    application = ["--input", "orders.jsonl", "--input-format", "json", "--feed", "orders"]
+    application += ["--", "sh", "-c", COPIER.replace("-e", "-c 4")]
+    release.store_run("input", "run", "one-broker.toml", *application)
+    release.store_shards("input-", 0, "hunt", "one-broker.toml", "--runs", "2", *application)
+
+
+def generated(release: Release) -> None:
+    """Stores shards with the run folder of a generated scenario, which loses records because of these settings."""
+    settings = "default.replication.factor=2\nmin.insync.replicas=1\nunclean.leader.election.enable=true\n"
+    release.write("unsafe.properties", settings + "num.partitons=2\n")
+    swarm = ["explore", "--swarm", "--campaign", "1", "--runs", "4", "--no-shrink"]
+    release.store_shards("generated-", 10, *swarm, "--config", "unsafe.properties")
+
+
+def cures(release: Release) -> None:
+    release.store_run("leader-change", "run", "leader-change.toml", codes=(10,))
+    release.store_shards("cures-", 0, "explain", "runs/leader-change", "--cures", "--runs", "2")
+
+
 def corpus(release: Release) -> None:
     release.run("explore", "--swarm", "--runs", "1", "--no-shrink", "--corpus", "corpus")
 
@@ -211,10 +244,9 @@ def link(release: Release) -> None:
     (HERE / "releases" / release.commit / "playground-link.json").write_text(text + "\n")
 
 
-SAMPLES = {
-    store.__name__: store
-    for store in (catalog, histories, runs, kafka, applications, containers, bundle, shards, corpus, link)
-}
+RUNS = [histories, runs, kafka, applications, containers, bundle]
+CAMPAIGNS = [shards, assumptions, generated, cures, corpus]
+SAMPLES = {store.__name__: store for store in (catalog, *RUNS, *CAMPAIGNS, link)}
 
 
 def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:

@@ -15,7 +15,7 @@ from testbed import BROKER, Process, run, until
 
 pytestmark = pytest.mark.long
 
-RELEASE = "18879126"
+RELEASE = "1d0bb619"
 ROOT = Path(__file__).resolve().parents[4]
 SECONDS = 90
 
