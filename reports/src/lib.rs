@@ -25,11 +25,12 @@ pub use analysis::failure::{
 pub use analysis::timeline::is_general;
 pub use analysis::timeline::life::{Step, life};
 pub use analysis::verdict::allowed::{advice, explained_rule};
-pub use analysis::verdict::assumptions::{Assumption, AssumptionKind};
 pub use analysis::verdict::checked::Checked;
 pub use analysis::verdict::coverage::subjects_of_checks;
+pub use analysis::verdict::notes::{Note, NoteKind, notes_json};
 pub use analysis::verdict::requirements::verdict_word;
 pub use analysis::verdict::slow::Slow;
+pub use analysis::verdict::waivers::{Unverified, Waiver};
 pub use analysis::{AT_MOST, CheckLine, Notes, Remark, Replay, RunReport, impact, listed};
 pub use model::{
     ClientResults, Effect, Event, FaultKind, FaultLine, Flow, Lag, Message, MessageKind, Observations, Observed,

@@ -26,6 +26,8 @@ pub enum RequirementKind {
     Determinism,
     /// The result of the user's application.
     Application,
+    /// The run simulates and checks a part of the user's system as it is. Only the user can waive this, by its name.
+    Fidelity,
     /// A fault has an effect.
     Fault,
     /// A nemesis injects a fault that has an effect. That depends on the seed, so a campaign needs it in only one run.

@@ -23,8 +23,9 @@ use impact::Impact;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use verdict::assumptions::Assumption;
+use verdict::notes::Note;
 use verdict::slow::Slow;
+use verdict::waivers::Waiver;
 
 /// The check of the limits on the impact.
 pub const AT_MOST: &str = "at-most";
@@ -87,7 +88,11 @@ pub struct Notes {
     /// Further lines of the timeline: the subject of a lesson.
     pub remarks: Vec<Remark>,
     /// Sorted. Empty in the runs of releases up to 0.3.0.
-    pub assumptions: Vec<Assumption>,
+    #[serde(rename = "assumptions")]
+    pub listed: Vec<Note>,
+    /// The requirements that the user accepts as not checked.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub waivers: Vec<Waiver>,
     /// What the run had to establish besides the checks of the cluster. [`RunReport::requirements`] has the whole list.
     /// Empty in the runs of releases up to 0.4.0.
     pub requirements: checker::Requirements,
@@ -117,9 +122,9 @@ pub struct Replay {
 }
 
 impl Notes {
-    pub fn assume(&mut self, assumption: Assumption) {
-        if let Err(index) = self.assumptions.binary_search(&assumption) {
-            self.assumptions.insert(index, assumption);
+    pub fn list(&mut self, note: Note) {
+        if let Err(index) = self.listed.binary_search(&note) {
+            self.listed.insert(index, note);
         }
     }
 }

@@ -10,6 +10,7 @@ use crate::analysis::timeline::SHORT_TIMELINE;
 use crate::analysis::verdict::allowed::{Harm, allowances};
 use crate::analysis::verdict::answer;
 use crate::analysis::verdict::checked::{Checked, lines, requirements};
+use crate::analysis::verdict::notes::notes_json;
 use crate::model::changes::Changes;
 use crate::model::guests::Guests;
 use crate::model::kafka::Kafka;
@@ -54,7 +55,7 @@ pub fn run_json(report: &RunReport) -> Value {
         })).collect::<Vec<_>>(),
         "groups": groups::groups_json(&run.clients.groups),
         "application": report.notes.application,
-        "assumptions": report.notes.assumptions,
+        "assumptions": notes_json(&report.notes.listed),
         "bug": report.bug,
         "known": report.known,
         "reproduce": report.reproduce,

@@ -3,6 +3,7 @@
 use crate::analysis::campaign::CampaignReport;
 use crate::analysis::campaign::kinds;
 use crate::analysis::verdict::coverage;
+use crate::analysis::verdict::notes::Note;
 use crate::model::changes::Changes;
 use crate::render::campaign::page::{cells, guarantees, heads, page};
 use crate::render::known_bugs::{self, KnownBugs};
@@ -159,7 +160,7 @@ impl Verification {
         let off: BTreeSet<&str> = campaign.turned_off.keys().map(|(_, check)| check.as_str()).collect();
         let never = off.iter().copied().filter(|check| !campaign.cases.contains_key(*check));
         let never = coverage::names(never.collect(), &|_| true);
-        let decisive = campaign.assumptions.iter().filter(|assumption| !assumption.is_minor);
+        let prominent = campaign.notes.iter().filter(|note| !note.is_detail());
 
         let allowed = counted(campaign.passed_with_findings, "run");
         let lines = [
@@ -168,7 +169,7 @@ impl Verification {
             (campaign.passed_with_findings > 0)
                 .then(|| format!("{allowed} had findings that Kafka documents for their settings and faults.")),
         ];
-        lines.into_iter().flatten().chain(decisive.map(|assumption| format!("Assumed: {}", assumption.text))).collect()
+        lines.into_iter().flatten().chain(prominent.map(Note::line)).collect()
     }
 
     /// `campaign` has the runs of all parts, in the format of `trial explore`.

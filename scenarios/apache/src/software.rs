@@ -178,7 +178,7 @@ impl NodeSoftware for ApacheNodes {
         if self.kafka.agent.is_none() {
             let text =
                 "Kafka ran without the Java agent, so its memory, its races and its deadlocks were not examined.";
-            report.notes.assume(reports::AssumptionKind::NotSearched.decisive(text.to_owned()));
+            report.notes.list(reports::NoteKind::NotSearched.note(text));
         }
         report.run.kafka = Some(logs);
     }

@@ -47,7 +47,7 @@ pub use grammar::action::{
 };
 pub use grammar::client_kind::ClientKind;
 pub use grammar::cluster::broker_system::{BrokerSystem, EncodedServices, MessageRate, Survives, SystemHost};
-pub use grammar::cluster::given_settings::{Given, UnknownSetting};
+pub use grammar::cluster::given_settings::{Given, SetEffect, UnknownSetting};
 pub use grammar::cluster::kafka_version::KafkaVersion;
 pub use grammar::cluster::software::{
     Agent, Defaults, Formatted, Installation, METADATA_VERSION, NO_MUTANT, Software, Tuning,

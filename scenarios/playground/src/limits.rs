@@ -1,7 +1,7 @@
 //! Reads and runs a scenario within the limits of the playground. docs/LIMITS.md lists them.
 
 use super::FILE;
-use reports::{AssumptionKind, RunReport};
+use reports::{NoteKind, RunReport};
 use scenarios_file::{Bytes, Diagnostics, Scenario};
 use scenarios_runner::phases::{Options, refused_workloads, run_on_own_broker, unmet_needs};
 
@@ -46,7 +46,7 @@ pub(crate) fn run(scenario: &Scenario, seed: u64) -> RunReport {
 
     if scenario.run.overtime {
         let text = "The playground does not extend deadlines; `trial run` does.";
-        report.notes.assume(AssumptionKind::NotSearched.decisive(text.to_owned()));
+        report.notes.list(NoteKind::Remark.note(text));
     }
     report
 }

@@ -20,7 +20,7 @@ pub struct Compose {
     /// The topics that its brokers and jobs create.
     pub topics: Vec<CreatedTopic>,
     /// Where a run differs from the file.
-    pub assumptions: Vec<reports::Assumption>,
+    pub differences: crate::compose::Differences,
     /// The folder of the project.
     pub(crate) folder: Option<PathBuf>,
 }

@@ -130,6 +130,27 @@ def test_the_tables_of_postgresql_are_read(folder):
     assert code == 0 and "reached the requests to api, table accounts" in text, text[:2000]
 
 
+def test_a_store_that_cannot_be_read_needs_a_waiver_which_the_system_file_can_hold(folder):
+    cache = "import socket; server = socket.create_server(('', 6379))\nwhile True: server.accept()[0].recv(9)"
+    sink = "exec 3<>/dev/tcp/cache/6379; echo SET a 1 >&3; exec " + shlex.join([*map(str, ORDERS), "sink", "careful"])
+    services = (
+        f'service.cache = {{ command = {json.dumps([sys.executable, "-c", cache])}, port = 6379 }}\n'
+        f'service.sink = {{ command = {json.dumps(["bash", "-c", sink])}, after = ["cache"] }}\n'
+    )
+    flags = ["--input", "orders.txt", "--feed", "in", "--system", "cache.toml"]
+    (folder / "cache.toml").write_text(services)
+    code, report, _ = run(folder, "calm", *flags)
+    assert code == 11 and report["reasons"][0].endswith("add --waive store:cache"), report["reasons"]
+
+    # The search goes on without the waiver.
+    code, report, _ = trial(folder, "hunt", "--runs", 2, "--no-shrink", *flags)
+    assert (code, report["runs"]) == (11, 3) and "--waive store:cache" in json.dumps(report["requirements"])
+
+    (folder / "cache.toml").write_text(services + 'flags.waive = ["store:cache"]\n')
+    code, _, text = run(folder, "calm", *flags)
+    assert code == 0 and "8 accepted inputs reached table orders" in text, text[:2000]
+
+
 @pytest.mark.parametrize(("line", "why"), [
     ('{"url": "http://api:8080/{id}"}', "nothing in the simulation has the address api:8080"),
     ('{"url": "http://localhost/", "value": 1}', "the input has no identifier"),

@@ -22,7 +22,7 @@ fn an_unknown_minimum_loses_records_until_the_file_of_the_controllers_shows_it()
     user.write("controller.properties", "process.roles=controller\nmin.insync.replicas=2");
     let run = "run leader-alone --seed 42 --set default.replication.factor=3 --set kafka.version=4.3 \
         --config broker.properties";
-    user.sees(&format!("{run} --no-files"), 10, &["records are gone", "Assumed: No file describes a controller"]);
+    user.sees(&format!("{run} --no-files"), 10, &["records are gone", "Note: No file describes a controller"]);
 
     let both = "--config broker.properties --config controller.properties";
     let text = user.sees(&format!("{run} --config controller.properties --out out"), 0, &["none was lost", both]);
@@ -43,7 +43,7 @@ fn an_ignored_key_is_in_each_form_of_the_verdict_and_not_in_the_run() {
         ("strimzi-forbidden.yaml", "7000", "Strimzi ignores your controller.quorum.request.timeout.ms"),
     ] {
         let flags = format!("idle --config {file} --out {file}.out");
-        user.sees(&format!("run {flags} --seed 1"), 0, &["Assumed: "]);
+        user.sees(&format!("run {flags} --seed 1"), 0, &["Note: "]);
         assert!(!user.read(&format!("{file}.out/scenario.toml")).contains(key), "{file}");
         for name in ["report.txt", "report.html", "run.json"] {
             assert!(user.read(&format!("{file}.out/{name}")).contains(phrase), "{file}: {name}");

@@ -19,7 +19,6 @@ services:
     command: [sh, /app.sh]
     environment: { KAFKA_BOOTSTRAP_SERVERS: "kafka:9092", STATE: /data/starts }
     volumes: [{ type: volume, source: data, target: /data }, { type: bind, source: app.sh, target: /app.sh }]
-    mem_limit: "1073741824"
 "#;
 const APP: &str = "trap exit TERM; echo $(id -un) $$ $FROM $(od -An -N8 -tx8 /dev/urandom) >> $STATE
     exec 3<>/dev/tcp/kafka/29092 && copy; while :; do sleep 1; done";
@@ -55,13 +54,36 @@ fn run(more: &str) -> String {
     format!("-v run one.toml --seed 1 --topic in --topic out {PROGRAMS} {more}")
 }
 
+#[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
+fn a_memory_limit_a_secure_listener_and_a_power_loss_on_a_shared_volume_need_waivers() {
+    let user = user();
+    let sees = |flags: &str, code, phrases: &[&str]| {
+        sees_with(&user, &run(&format!("--images shell.tar {flags}")), &[], code, phrases)
+    };
+    user.write("shop.yaml", &format!("{COMPOSE}    mem_limit: \"1073741824\"\n"));
+    sees("", 11, &["add --waive memory-limit:app"]);
+    sees("--waive memory-limit:app", 0, &["waived: memory-limit:app"]);
+
+    user.write("shop.yaml", &COMPOSE.replace("PLAINTEXT://", "SASL_PLAINTEXT://"));
+    sees("", 11, &["needs a login", "add --waive listener-security:kafka"]);
+
+    let backup = "  backup:
+    image: shell:1
+    command: [sh, -c, 'trap exit TERM; while :; do sleep 1; done']
+    volumes: [{ type: volume, source: data, target: /data, read_only: true }]\n";
+    user.write("shop.yaml", &format!("{COMPOSE}{backup}"));
+    sees("", 0, &[]);
+    user.edit("one.toml", "replace-command", "power-off-command");
+    sees("", 11, &["add --waive shared-volume:/data"]);
+}
+
 /// The two starts differ only in their random bytes.
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_new_container_keeps_only_its_volumes_and_draws_new_random_bytes() {
     let user = user();
-    let phrases = ["app gets a new container", "it does not test the limits of app."];
-    sees_with(&user, &run("--images shell.tar"), &[], 0, &phrases);
+    sees_with(&user, &run("--images shell.tar"), &[], 0, &["app gets a new container"]);
 
     user.write("app.sh", &APP.replace("exec 3<>", "cat $STATE > /data/starts; exec 3<>"));
     user.edit("shop.yaml", "/data/starts", "/etc/starts");

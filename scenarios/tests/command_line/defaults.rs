@@ -65,7 +65,7 @@ fn the_nodes_of_production_differ_from_kafka_only_in_their_layout() {
 fn the_partition_of_a_crashed_member_waits_for_kafkas_session_timeout() {
     let user = User::new();
     let text = user.sees("run member-crash.toml --seed 1 --no-files", 0, &["45.0 s"]);
-    assert!(!text.contains("Assumed"), "{text}");
+    assert!(!text.contains("Note: "), "{text}");
 }
 
 #[test]

@@ -34,6 +34,12 @@ fn a_refused_api_version_begins_the_failure_unless_the_application_has_worked_si
         assert_eq!(report["assumptions"].to_string().contains(refusal), !is_first, "{report:#}");
         assert!(!report["failure"].to_string().contains("security.protocol"));
     }
+
+    // An older cluster would have accepted the request.
+    for (version, needs_waiver) in [("3.9", true), ("4.3", false)] {
+        let report = user.json(&format!("{RUN} {COPIES} --set kafka.version={version} -- bash app.sh ./copy"));
+        assert_eq!(report["requirements"].to_string().contains("--waive removed-api:CreateTopics"), needs_waiver);
+    }
 }
 
 #[test]

@@ -28,7 +28,7 @@ fn the_first_runs_are_short_and_show_the_failover() {
         [("leader-crash --seed 42", 0, &failover[..]), ("acks-1-power-loss --seed 7", 10, &loss)]
     {
         let text = report(&User::new(), run, code, phrases);
-        assert!(text.split(' ').count() <= 150 && !text.contains("Assumed"), "{text}");
+        assert!(text.split(' ').count() <= 150 && !text.contains("Note: "), "{text}");
     }
 }
 

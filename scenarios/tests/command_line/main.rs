@@ -40,4 +40,5 @@ mod systems;
 mod user;
 mod verdicts;
 mod waits;
+mod waivers;
 mod what_if;

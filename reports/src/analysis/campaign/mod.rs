@@ -15,8 +15,8 @@ pub use reach::Reach;
 use crate::analysis::campaign::kinds::KindReport;
 use crate::analysis::impact::Impacts;
 use crate::analysis::verdict::allowed::{Allowance, rule};
-use crate::analysis::verdict::assumptions::Assumption;
 use crate::analysis::verdict::coverage;
+use crate::analysis::verdict::notes::Note;
 use crate::text::{counted, number};
 use broker_types::lean::{LeanMap, LeanSet};
 use std::collections::BTreeMap;
@@ -77,7 +77,7 @@ pub struct CampaignReport {
     pub without_run: Vec<String>,
     pub reach: Reach,
     /// Those of all runs, sorted.
-    pub assumptions: Vec<Assumption>,
+    pub notes: Vec<Note>,
     /// See [`CampaignReport::requirements`].
     pub requirements: checker::Requirements,
 }

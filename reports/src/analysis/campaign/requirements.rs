@@ -1,6 +1,6 @@
 //! What a campaign had to establish, and the sentences about what it has left open.
 
-use checker::RequirementKind::{Application, Fault, Guarantee, Limit, Scenario};
+use checker::RequirementKind::{Application, Fault, Fidelity, Guarantee, Limit, Scenario};
 use checker::{Requirement, Requirements};
 use serde_json::{Value, json};
 
@@ -44,7 +44,7 @@ impl CampaignReport {
     pub fn requirements(&self) -> Requirements {
         let mut all = self.requirements.clone();
 
-        all.extend(searches(&self.assumptions));
+        all.extend(searches(&self.notes));
         all
     }
 
@@ -70,7 +70,7 @@ impl CampaignReport {
             // The list of failures has these runs.
             Scenario => None,
             _ if *reason == Self::NOT_YET_EXERCISED => None,
-            Application | Limit => Some(group.sentence_about_results()),
+            Application | Limit | Fidelity => Some(group.sentence_about_results()),
             // Most campaigns leave some guarantees without a case. Their page and their JSON list those.
             Guarantee if !are_required => None,
             Guarantee if *reason == Self::NO_CASE => Some(guarantees_without_case(names)),

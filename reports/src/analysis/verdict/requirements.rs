@@ -3,9 +3,9 @@
 use crate::analysis::AT_MOST;
 use crate::analysis::CheckLine;
 use crate::analysis::RunReport;
-use crate::analysis::verdict::assumptions::Assumption;
-use crate::analysis::verdict::assumptions::AssumptionKind;
-use checker::RequirementKind::{Application, Coverage, Guarantee, Limit, Search};
+use crate::analysis::verdict::notes::{Note, NoteKind};
+use crate::analysis::verdict::waivers;
+use checker::RequirementKind::{Application, Coverage, Fidelity, Guarantee, Limit, Search};
 use checker::{CheckResult, Requirement, Requirements, Status, Verdict, Violation, exit};
 
 /// The requirement that a run fails, if its scenario expects a failure.
@@ -29,18 +29,18 @@ impl CheckLine {
     }
 }
 
-/// The searches that did not take place. Reports show them among their assumptions.
-pub(crate) fn searches(assumptions: &[Assumption]) -> impl Iterator<Item = Requirement> {
-    let unsearched = assumptions.iter().filter(|assumption| assumption.kind == AssumptionKind::NotSearched);
-    unsearched.map(|assumption| Search.skipped("search", &assumption.text))
+/// The searches that did not take place. Reports show them among their notes.
+pub(crate) fn searches(notes: &[Note]) -> impl Iterator<Item = Requirement> {
+    let unsearched = notes.iter().filter(|note| note.kind == NoteKind::NotSearched);
+    unsearched.map(|note| Search.skipped("search", &note.text))
 }
 
 impl RunReport {
     /// What the run has established, whatever verdict its scenario expects.
     fn evidence(&self) -> Requirements {
         let own = &self.notes.requirements;
-        let (limits, mut all): (Requirements, Requirements) =
-            own.iter().cloned().partition(|listed| listed.kind == Limit);
+        let with_waivers = own.iter().map(|listed| waivers::apply(&self.notes.waivers, listed.clone()));
+        let (limits, mut all): (Requirements, Requirements) = with_waivers.partition(|listed| listed.kind == Limit);
 
         // The limits and the checks of an application have requirements of their own.
         let is_listed = |check: &CheckLine| {
@@ -50,7 +50,7 @@ impl RunReport {
         let guarantees = self.checks.iter().filter(|check| !is_listed(check));
         all.extend(guarantees.map(|check| check.requirement(&self.violations)));
         all.extend(limits);
-        all.extend(searches(&self.notes.assumptions));
+        all.extend(searches(&self.notes.listed));
         all
     }
 
@@ -60,6 +60,13 @@ impl RunReport {
         self.verdict = evidence.verdict();
         self.reasons = evidence.reasons();
         self.notes.gaps = evidence.gaps();
+    }
+
+    /// The verdict on the simulated system, even if that differs from the user's system. A run that serves as a
+    /// reference for other runs needs only this verdict.
+    #[must_use]
+    pub fn verdict_as_simulated(&self) -> Verdict {
+        self.evidence().into_iter().filter(|listed| listed.kind != Fidelity).collect::<Requirements>().verdict()
     }
 
     /// Everything that the run had to establish, with the result. The exit code follows from this list.
@@ -86,10 +93,12 @@ impl RunReport {
         all
     }
 
-    /// One sentence for each reason why a result of the application was not checked, unless [`RunReport::reasons`] has that reason.
+    /// One sentence for each reason why a part of the user's system was not checked, unless [`RunReport::reasons`] has
+    /// that reason.
     pub(crate) fn unchecked_results(&self) -> Vec<String> {
-        let of_application = self.notes.requirements.iter().filter(|listed| listed.kind == Application);
-        let mut groups = grouped(of_application, None);
+        let evidence = self.evidence();
+        let of_user = evidence.iter().filter(|listed| [Application, Fidelity].contains(&listed.kind));
+        let mut groups = grouped(of_user, None);
         groups.retain(|group| !self.reasons.iter().any(|reason| reason == group.reason));
 
         groups.iter().map(Group::sentence_about_results).collect()
@@ -104,9 +113,11 @@ pub(crate) struct Group<'a> {
 }
 
 impl Group<'_> {
-    /// For the checks of an application, and for limits.
+    /// For the checks of an application, for limits, and for the parts of the user's system that were not checked.
     pub(crate) fn sentence_about_results(&self) -> String {
         match self.first.gap() {
+            // A full stop would look like a part of the option at the end.
+            Some(reason) if self.first.kind == Fidelity => reason.to_owned(),
             Some(reason) => format!("Not checked ({}): {}.", self.names.join(", "), reason.trim_end_matches('.')),
             None => as_sentence(self.reason),
         }

@@ -1,6 +1,7 @@
 //! A campaign for GitHub Actions.
 
 use super::{CampaignReport, FailureReport, LINES, impact, notes, result};
+use crate::analysis::verdict::notes::Note;
 use crate::text::counted;
 use crate::text::printable;
 use std::fmt::Write;
@@ -33,8 +34,8 @@ pub fn github_summary(report: &CampaignReport) -> String {
         let line = format!("| {} |\n", row.iter().map(|one| cell(one)).collect::<Vec<_>>().join(" | "));
         text += &if index == 0 { format!("\n{line}{}|\n", "|---".repeat(row.len())) } else { line };
     }
-    let decisive = report.assumptions.iter().filter(|assumption| !assumption.is_minor).take(LINES);
-    for note in decisive.map(|assumption| format!("Assumed: {}", assumption.text)).chain(notes(report)) {
+    let prominent = report.notes.iter().filter(|note| !note.is_detail()).take(LINES);
+    for note in prominent.map(Note::line).chain(notes(report)) {
         let _ = writeln!(text, "\n{}", cell(&note));
     }
     for kind in &report.kinds {

@@ -45,7 +45,7 @@ pub fn junit(report: &CampaignReport) -> String {
     xml.add_test_suites(report.without_run.iter().map(|scenario| {
         suite(scenario, [TestCase::new("run", with_message(TestCaseStatus::skipped(), "it had no run"))])
     }));
-    let others = [kinds(report), unchecked(report), assumptions(report), gaps(report)];
+    let others = [kinds(report), unchecked(report), listed_notes(report), gaps(report)];
     xml.add_test_suites(others.into_iter().filter(|suite| suite.tests > 0 || suite.system_out.is_some()));
     xml.to_string().expect("writing to a string cannot fail")
 }
@@ -128,13 +128,12 @@ fn unchecked(report: &CampaignReport) -> TestSuite {
     suite("not-checked", report.unchecked().iter().map(|line| TestCase::new(line, TestCaseStatus::skipped())))
 }
 
-/// A suite with a skipped case for each assumption that can change the answer. Its output lists them all.
-fn assumptions(report: &CampaignReport) -> TestSuite {
-    let decisive = report.assumptions.iter().filter(|assumption| !assumption.is_minor);
-    let cases = decisive.map(|assumption| TestCase::new(&assumption.text, TestCaseStatus::skipped()));
-    let mut suite = suite("assumptions", cases);
+/// A suite with a skipped case for each note of the first screen. Its output lists all notes.
+fn listed_notes(report: &CampaignReport) -> TestSuite {
+    let prominent = report.notes.iter().filter(|note| !note.is_detail());
+    let mut suite = suite("assumptions", prominent.map(|note| TestCase::new(&note.text, TestCaseStatus::skipped())));
 
-    let all: Vec<&str> = report.assumptions.iter().map(|assumption| assumption.text.as_str()).collect();
+    let all: Vec<&str> = report.notes.iter().map(|note| note.text.as_str()).collect();
     if !all.is_empty() {
         suite.set_system_out(all.join("\n"));
     }

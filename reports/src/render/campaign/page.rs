@@ -4,7 +4,6 @@ use crate::analysis::campaign;
 use crate::analysis::campaign::kinds::Standing;
 use crate::analysis::campaign::{CampaignReport, FailureReport, ScenarioRuns, notes};
 use crate::analysis::verdict::requirements;
-use crate::render::html::assumptions;
 use crate::render::html::fill;
 use crate::render::html::inline_code::with_code;
 use crate::render::html::{replay, scripts};
@@ -59,7 +58,7 @@ pub(crate) fn page(title: &str, verdict: &str, parts: Option<Markup>, report: &C
                 &html! {
                     (paragraphs("inconclusive", &[report.gaps.clone(), report.unchecked()].concat()))
                     (paragraphs("note", &report.remarks))
-                    (assumptions::section(&report.assumptions))
+                    (crate::render::html::notes::section(&report.notes))
                 },
             ),
             ("failures", &failures(report)),

@@ -2,7 +2,7 @@
 
 use super::{CampaignReport, FailureReport, LINES, NAMED, impact, notes, result};
 use crate::analysis::campaign::kinds;
-use crate::analysis::verdict::assumptions;
+use crate::analysis::verdict;
 use crate::text::printable::printable_line;
 use crate::text::{counted, labeled, wrapped};
 use checker::exit;
@@ -13,7 +13,7 @@ const DESCRIBED: usize = 3;
 /// The width of the labels in a failure's block, as in the report of a run.
 const LABEL: usize = 13;
 
-/// The figures, the notes and the assumptions of a campaign, and then its verdict with one block for each failure.
+/// The figures and the notes of a campaign, and then its verdict with one block for each failure.
 #[must_use]
 pub fn text(report: &CampaignReport) -> String {
     let details = details(report);
@@ -39,7 +39,7 @@ fn details(report: &CampaignReport) -> String {
         }
         let _ = writeln!(text, "{note}");
     }
-    text += &assumptions::text(&report.assumptions, Some("--format json"), 0);
+    text += &verdict::notes::text(&report.notes, Some("--format json"), 0);
     text + &kinds::text(&report.kinds)
 }
 

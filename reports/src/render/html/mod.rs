@@ -3,12 +3,12 @@
 //! The file has the verdict, the timeline and a picture as plain HTML and SVG, the states and the events of the run as
 //! compressed data, and scripts that draw them. The same run always gives the same bytes.
 
-pub(crate) mod assumptions;
 mod data;
 mod escape;
 mod events;
 mod impact;
 pub(crate) mod inline_code;
+pub(crate) mod notes;
 mod opening;
 mod overview;
 mod picture;

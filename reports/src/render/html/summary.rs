@@ -1,8 +1,8 @@
 //! The top of the page: the same four blocks as in the terminal.
 
-use super::assumptions;
 use super::escape::linked;
 use super::inline_code::with_code;
+use super::notes;
 use super::replay;
 use crate::analysis::RunReport;
 use crate::analysis::failure::{self, Line};
@@ -58,7 +58,7 @@ pub(super) fn blocks(report: &RunReport, summary: &Summary<'_>) -> Markup {
                 dl.figures { @for figure in &figures { (row(figure)) } }
                 (folded("notes", &report.notes.application, 0, "note"))
                 @for warning in summary.warnings() { p.notice.allowed { (with_code(&warning)) } }
-                (assumptions::section(&report.notes.assumptions))
+                (notes::section(&report.notes.listed))
             }
             div {
                 ol.story #chain { @for line in summary.timeline() { (event(&line)) } }

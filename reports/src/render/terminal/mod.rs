@@ -12,11 +12,12 @@ use crate::analysis::timeline;
 use crate::analysis::timeline::SHORT_TIMELINE;
 use crate::analysis::verdict::allowed::allowances;
 use crate::analysis::verdict::answer;
-use crate::analysis::verdict::assumptions;
 use crate::analysis::verdict::checked;
 use crate::analysis::verdict::checked::Checked;
 use crate::analysis::verdict::coverage;
 use crate::analysis::verdict::not_judged;
+use crate::analysis::verdict::notes;
+use crate::analysis::verdict::notes::notes_text;
 use crate::analysis::{Standing, tally};
 use crate::model::FaultLine;
 use crate::model::merged;
@@ -76,7 +77,7 @@ fn all_figures(report: &RunReport, impact: &Impact, paint: &Paint) -> String {
     for line in report.unchecked_results().into_iter().chain(coverage::sentence(report)) {
         let _ = writeln!(text, "{}", paint.warn(&wrapped(&printable_line(&line), 2)));
     }
-    text += &assumptions::text(&report.notes.assumptions, None, 2);
+    text += &notes::text(&report.notes.listed, None, 2);
     for line in report.notes.application.iter().chain(&groups::lines(&run.clients.groups, true)) {
         let _ = writeln!(text, "{}", wrapped(&printable_line(line), 2));
     }
@@ -205,6 +206,7 @@ fn caveat(verdict: Verdict, checks: &[CheckLine], requirements: &Requirements) -
         Verdict::Pass if has_findings && lacks_result => " · with allowed findings · result not checked",
         Verdict::Pass if lacks_result => " · result not checked",
         Verdict::Pass if has_findings => " · with allowed findings",
+        Verdict::Pass if requirements.iter().any(|listed| listed.kind == RequirementKind::Fidelity) => NOT_ALL_CHECKED,
         Verdict::Pass if checks.iter().any(|check| !check.not_judged.is_empty()) => NOT_ALL_CHECKED,
         _ => "",
     }

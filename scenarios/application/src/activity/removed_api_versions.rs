@@ -3,8 +3,8 @@
 use crate::Judged;
 use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
-use reports::AssumptionKind;
-use scenarios_file::Software;
+use reports::{NoteKind, Unverified};
+use scenarios_file::{Cluster, Software};
 
 #[derive(Default)]
 pub(crate) struct OldVersions {
@@ -12,18 +12,21 @@ pub(crate) struct OldVersions {
     refused: LeanMap<ApiKey, i16>,
     /// The API of the last refused request, unless the application has recovered from the refusal.
     blocking: Option<ApiKey>,
+    /// The run stands for a cluster that may be older than Kafka 4, and so may accept these requests.
+    may_be_older: bool,
 }
 
 impl OldVersions {
     /// Records a request whose version we cannot decode.
-    pub(crate) fn note_unsupported(&mut self, api: ApiKey, version: i16, software: &Software) {
-        let is_kafka_3 = match software {
+    pub(crate) fn note_unsupported(&mut self, api: ApiKey, version: i16, cluster: &Cluster) {
+        let is_kafka_3 = match &cluster.software {
             Software::Apache(kafka) => kafka.upgrade.as_ref().unwrap_or(kafka).version.starts_with("3."),
             Software::BuiltIn { .. } | Software::Described(_) => false,
         };
         if version < api.versions().min && !is_kafka_3 {
             self.refused.insert(api, version);
             self.blocking = Some(api);
+            self.may_be_older = cluster.kafka_version.is_some_and(|version| !version.is_at_least((4, 0)));
         }
     }
 
@@ -42,7 +45,9 @@ impl OldVersions {
         self.blocking.is_some()
     }
 
-    /// Begins each failure with the refusal that may explain it. Any other refusal becomes an assumption.
+    /// Begins each failure with the refusal that may explain it.
+    ///
+    /// Any other refusal is a remark if the user's cluster refuses the request too, and otherwise prevents a pass.
     pub(crate) fn report(&self, is_simulated: bool, judged: &mut Judged) {
         let mode = if is_simulated { "" } else { "trial hunt --simulated " };
         for (api, version) in &self.refused {
@@ -55,7 +60,12 @@ impl OldVersions {
                 violations.filter_map(|violation| violation.evidence.first_mut()).collect();
 
             if self.blocking != Some(*api) || failures.is_empty() {
-                judged.assumptions.push(AssumptionKind::Default.decisive(refusal));
+                if self.may_be_older {
+                    let reason = format!("{refusal} Your cluster may accept that request.");
+                    judged.requirements.add(Unverified::RemovedApi.of(api.name(), &reason));
+                } else {
+                    judged.notes.push(NoteKind::Remark.note(refusal));
+                }
                 continue;
             }
             for failure in failures {

@@ -181,8 +181,8 @@ impl Link {
         }
         let decoded = decode_request(Listener::Broker, frame.clone());
         if let Err(broker_wire::WireError::UnsupportedVersion { api_key, api_version, .. }) = decoded {
-            let software = around.scene.shared.mailbox(|mailbox| mailbox.scenario.cluster.software.clone());
-            around.clients.activity().old_versions.note_unsupported(api_key, api_version, &software);
+            let cluster = around.scene.shared.mailbox(|mailbox| mailbox.scenario.cluster.clone());
+            around.clients.activity().old_versions.note_unsupported(api_key, api_version, &cluster);
         }
 
         let decoded = decoded.ok();

@@ -8,7 +8,7 @@ use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{GroupId, OneLine, TopicId, TopicIdPartition};
 use broker_wire::messages::groups::TopicRef;
 use broker_wire::messages::{OffsetFetchRequest, OffsetFetchResponse};
-use reports::{Assumption, AssumptionKind};
+use reports::{Note, NoteKind};
 use scenarios_runner::cluster::View;
 
 const GIVEN: &str = "A new group got the start of its topics as its position, as if it had run before the input came. auto.offset.reset was not used for that.";
@@ -54,11 +54,11 @@ impl FirstOffsets {
         self.readers.keys().map(ToString::to_string).collect()
     }
 
-    pub(crate) fn assumptions(&self) -> Vec<Assumption> {
-        let mut all = Vec::from_iter(self.were_given.then(|| AssumptionKind::Default.minor(GIVEN.to_owned())));
+    pub(crate) fn notes(&self) -> Vec<Note> {
+        let mut all = Vec::from_iter(self.were_given.then(|| NoteKind::Detail.note(GIVEN)));
         for group in &self.without_commits {
             let text = format!("Group {} never commits, so it has no position after a restart.", OneLine(group));
-            all.push(AssumptionKind::Setting.decisive(text));
+            all.push(NoteKind::Remark.note(text));
         }
         all
     }

@@ -18,6 +18,18 @@ pub(crate) struct Destination {
     pub(crate) name: String,
 }
 
+impl Destination {
+    /// The name by which the user waives the destination, such as `table:totals`.
+    pub(crate) fn id(&self) -> String {
+        let kind = match self.kind {
+            Kind::Endpoint => "endpoint",
+            Kind::Table => "table",
+            Kind::Topic => "topic",
+        };
+        format!("{kind}:{}", broker_types::OneLine(&self.name))
+    }
+}
+
 impl fmt::Display for Destination {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = match self.kind {

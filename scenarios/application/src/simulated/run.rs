@@ -9,6 +9,7 @@ use scenarios_host::machine::Machine;
 use scenarios_runner::cluster::NodeSoftware;
 use scenarios_runner::logs;
 use scenarios_runner::phases::Options;
+use scenarios_system::compose::ClientSecurity;
 use scenarios_system::log::Conversations;
 use scenarios_system::processes::environment::{AGENT, FIRST_PORT};
 use sim_guest::RealFiles;
@@ -64,10 +65,11 @@ pub fn run(
     let activity = std::mem::take(&mut *clients.activity());
 
     report.notes.met_work = Some(activity.profile.met(&report.run.faults));
-    application.deployment.compose.assumptions.iter().for_each(|assumption| report.notes.assume(assumption.clone()));
+    let security = ClientSecurity { has_tls: own.tls, has_login: !own.users.is_empty() };
+    application.deployment.compose.differences.report(&mut report, security);
     if !has_agent && activity.processes.notices.files.iter().any(|file| file.ends_with("libjvm.so")) {
         let text = "A run without delays of threads has no Java agent, and so no search for deadlocks.";
-        report.notes.assume(reports::AssumptionKind::NotSearched.minor(text.to_owned()));
+        report.notes.list(reports::NoteKind::NotSearched.note(text));
     }
 
     let mut guests = Guests::default();

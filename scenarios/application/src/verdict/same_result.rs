@@ -13,7 +13,9 @@ const SHOWN: usize = 5;
 
 /// Compares two runs without faults.
 pub fn reference([first, second]: [Finished; 2]) -> Reference {
-    if let Some(report) = [&first.report, &second.report].into_iter().find(|report| report.verdict != Verdict::Pass) {
+    if let Some(report) =
+        [&first.report, &second.report].into_iter().find(|report| report.verdict_as_simulated() != Verdict::Pass)
+    {
         let why = reports::failure(report).or(report.reasons.first().cloned()).unwrap_or_default();
         return Err(format!("a run without faults did not pass: {why}"));
     }

@@ -9,9 +9,9 @@ use crate::{Activity, Ending, Judged, Seen};
 use crate::{ExternalClients, Stop};
 use checker::RequirementKind::Application;
 use checker::{CheckResult, Reason, Requirement};
+use reports::Unverified;
 use reports::impact::Kind;
-use reports::text::{counted, list, moment};
-use reports::{Assumption, AssumptionKind};
+use reports::text::{counted, moment};
 use scenarios_runner::phases::NOT_REPEATABLE;
 use scenarios_system::Exit;
 use std::collections::BTreeSet;
@@ -152,7 +152,7 @@ impl ExternalClients {
             judged.requirements = judged.requirements.into_iter().filter(|listed| listed.name != RESULT).collect();
             user_check::judge(&activity, doubt, &mut judged);
         }
-        judged.assumptions.extend(activity.first_offsets.assumptions());
+        judged.notes.extend(activity.first_offsets.notes());
         judged.gaps.extend(activity.first_offsets.gap());
         activity.old_versions.report(self.application.is_some(), &mut judged);
         self.diagnose(seen, &activity, &mut judged);
@@ -172,7 +172,7 @@ impl ExternalClients {
         let fate = results::observe(goal, seen, activity, self.plan.wall_ms);
         let Some(Ok(expected)) = &goal.expected else { return fate };
         let Some(identifiers) = &self.identifiers else { return fate };
-        judged.assumptions.extend(self.unread_servers(activity));
+        judged.requirements.extend(self.unread_servers(activity));
         match (&fate, activity.processes.notices.own_gaps()) {
             (Err(why), _) => judged.requirements.add(Application.missing(RESULTS_COMPLETE, why)),
             (Ok(fate), Some(gap)) if !expected.is_complete(fate) => {
@@ -184,8 +184,8 @@ impl ExternalClients {
         fate
     }
 
-    /// Names the servers that may keep results, and whose protocol and tables are unknown.
-    fn unread_servers(&self, activity: &Activity) -> Option<Assumption> {
+    /// A requirement for each server that may keep results, and whose protocol and tables are unknown.
+    fn unread_servers(&self, activity: &Activity) -> Vec<Requirement> {
         let unknown = activity
             .processes
             .conversations
@@ -193,9 +193,11 @@ impl ExternalClients {
             .filter(|pair| !activity.processes.http_conversations.contains(*pair));
         let servers = unknown.filter_map(|(_, server)| self.members().get(*server));
         let unread = servers.filter(|server| !has_readable_tables(server)).filter_map(|server| server.service.clone());
-        let names = Vec::from_iter(BTreeSet::from_iter(unread));
-        let text = format!("What the application stores in {} is not checked; that needs --check.", list(&names));
-        (!names.is_empty()).then(|| AssumptionKind::NotSearched.decisive(text))
+        let requirement = |name: String| {
+            let reason = format!("What the application stores in {name} is not checked; --check can read it.");
+            Unverified::Store.of(name, &reason)
+        };
+        BTreeSet::from_iter(unread).into_iter().map(requirement).collect()
     }
 
     pub(crate) fn who(&self, index: usize) -> String {

@@ -79,7 +79,7 @@ impl Named {
         // Its settings are those that each draw keeps.
         let mut bare = Named::swarm().on(&self.scenario.cluster.software).scenario;
         bare.cluster.config.clone_from(&self.scenario.cluster.config);
-        bare.cluster.given.clone_from(&self.scenario.cluster.given);
+        bare.take_given(&self.scenario);
         bare.tags.clone_from(&self.scenario.tags);
         self.named == swarm::NAME && self.scenario == bare
     }
@@ -90,7 +90,7 @@ impl Named {
         } else {
             self.scenario.clone()
         };
-        scenario.cluster.given.clone_from(&self.scenario.cluster.given);
+        scenario.take_given(&self.scenario);
         RunSpec { settings: self.flags.clone(), bug, ..RunSpec::new(&self.named, scenario, seed) }
     }
 }

@@ -43,9 +43,10 @@ impl Done {
     #[must_use]
     pub fn is_good(&self) -> bool {
         let Ending::Judged(report) = &self.ending else { return false };
-        // Another seed can fire the nemesis. A missing check is the same in each run, and must not end a hunt.
+        // Another seed can fire the nemesis. A missing check or waiver must not end a hunt, and the campaign lists it.
         let of_run = |listed: Requirement| {
-            let is_of_campaign = listed.kind == RequirementKind::Nemesis || listed.name == RESULT;
+            let is_of_campaign =
+                matches!(listed.kind, RequirementKind::Nemesis | RequirementKind::Fidelity) || listed.name == RESULT;
             listed.required_if(!is_of_campaign)
         };
         let expected = report.requirements().into_iter().map(of_run).collect::<Requirements>().exit_code() == 0;

@@ -71,8 +71,8 @@ pub struct Record {
     /// The limits of `[expect] at-most`, as counts or milliseconds.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) limits: BTreeMap<Kind, u64>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) assumptions: Vec<reports::Assumption>,
+    #[serde(default, rename = "assumptions", skip_serializing_if = "Vec::is_empty")]
+    pub(crate) notes: Vec<reports::Note>,
     /// The longest of its waits that have needed overtime.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) slow: Option<reports::Slow>,
@@ -196,14 +196,14 @@ impl Record {
             self.examples = examples_of(report);
         }
         let is_kept = |listed: &Requirement| match listed.kind {
-            RequirementKind::Application | RequirementKind::Limit => true,
+            RequirementKind::Application | RequirementKind::Limit | RequirementKind::Fidelity => true,
             RequirementKind::Nemesis => false,
             _ => listed.gap().is_some(),
         };
         let is_exercised = |listed: &&Requirement| declared::is_listed(listed) && listed.has_held();
         self.exercised = report.notes.requirements.iter().filter(is_exercised).map(|met| met.name.clone()).collect();
         self.requirements = report.requirements().into_iter().filter(is_kept).collect();
-        self.assumptions.clone_from(&report.notes.assumptions);
+        self.notes.clone_from(&report.notes.listed);
         self.is_bug_of_trial = report.notes.is_bug_of_trial;
         self.slow = report.notes.slow.iter().max().cloned();
         self.met_work.extend(report.notes.met_work.iter().flatten().map(|kind| (kind.clone(), true)));

@@ -67,7 +67,7 @@ fn of_report(report: &RunReport) -> Outcome {
             let cause = cause.or_else(|| reports::documented_reason(report).map(|reason| reason.to_string()));
             Ending::Violation { check: first.check.clone(), cause }
         }
-        None if report.verdict == Verdict::Pass => Ending::Pass,
+        None if report.verdict_as_simulated() == Verdict::Pass => Ending::Pass,
         None => Ending::Inconclusive(report.reasons.first().cloned().unwrap_or_default()),
     };
     let steps = |had_effect: bool| {

@@ -17,7 +17,7 @@ pub(crate) use inspection::LookArgs;
 pub(crate) use programs::{CheckLine, ProgramArgs};
 pub(crate) use recorded_run::{RetypedArgs, TimelineLimit};
 pub(crate) use scenarios_campaign::engine::{Format, Progress};
-pub(crate) use settings::{BrokerArgs, SettingArgs};
+pub(crate) use settings::{BrokerArgs, SettingArgs, WaiverArgs};
 pub(crate) use simulation::SimulationArgs;
 
 use clap::{Args, ValueEnum};

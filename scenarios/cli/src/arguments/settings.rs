@@ -21,6 +21,8 @@ pub(crate) struct SettingArgs {
     /// cannot simulate, unless the setting is harmless. Can be repeated, for example to add the controllers' file.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Vec<PathBuf>,
+    #[command(flatten)]
+    pub(crate) waivers: WaiverArgs,
     /// Rejects a scenario whose estimated memory per run exceeds this size. Default: 4GiB.
     #[arg(long, value_name = "SIZE", env = "TRIAL_MAX_MEMORY")]
     pub(crate) max_memory: Option<scenarios_file::Bytes>,
@@ -33,6 +35,14 @@ pub(crate) struct SettingArgs {
     pub(crate) crash_at_change: Vec<u32>,
     #[command(flatten)]
     pub(crate) broker: BrokerArgs,
+}
+
+#[derive(Args, Debug, Clone, Default)]
+pub(crate) struct WaiverArgs {
+    /// Lets a run pass although it cannot simulate or check this one part of your system, such as `store:cache`. The
+    /// report of an inconclusive run prints the name. Can be repeated.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) waive: Vec<reports::Waiver>,
 }
 
 /// The broker that the nodes run.

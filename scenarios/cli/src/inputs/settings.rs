@@ -19,6 +19,7 @@ pub(crate) struct Settings {
     run_to_end: bool,
     crashes_at_change: Vec<u32>,
     overrides: Overrides,
+    waivers: Vec<reports::Waiver>,
     max_memory: Bytes,
     pub(crate) software: Software,
     /// The arguments that give another `trial run` the same settings, apart from the broker.
@@ -58,6 +59,7 @@ impl Settings {
         if let Some(limit) = args.max_memory {
             flags.extend(["--max-memory".to_owned(), limit.to_string()]);
         }
+        flags.extend(args.waivers.waive.iter().flat_map(|name| ["--waive".to_owned(), name.to_string()]));
         flags.extend(args.run_to_end.then(|| "--run-to-end".to_owned()));
         flags.extend(args.crash_at_change.iter().flat_map(|nth| ["--crash-at-change".to_owned(), nth.to_string()]));
         let software = software(&args.broker)?;
@@ -86,6 +88,7 @@ impl Settings {
         }
         Ok(Settings {
             overrides,
+            waivers: args.waivers.waive.clone(),
             max_memory: args.max_memory.unwrap_or(MAX_MEMORY),
             software,
             flags,
@@ -120,6 +123,7 @@ impl Settings {
 
     pub(crate) fn describe(&self, scenario: &mut Scenario) {
         self.overrides.describe(&mut scenario.cluster.given);
+        scenario.expect.add_waivers(&self.waivers);
     }
 
     /// Whether the user's cluster has the replicas and the features that a scenario needs.
@@ -141,6 +145,7 @@ impl Settings {
         }
         scenario.use_software(&self.software);
         scenario.run.fail_fast &= !self.run_to_end;
+        scenario.expect.add_waivers(&self.waivers);
         scenario.add_crashes_at_change(&self.crashes_at_change);
         if self.overrides.kept_by_swarm().is_some() && is_swarm(named) {
             // The draw has them already, exactly as in a campaign.
@@ -163,11 +168,10 @@ impl Settings {
             scenario.expect.forbid_losses();
         }
         let applied = self.overrides.apply(scenario, is_built_in(named));
-        let mut warnings = applied.map_err(|why| refuse(named, &[why], Error::InvalidFile))?;
-        warnings.extend(self.overrides.apply_to_clients(scenario).map_err(|why| refuse(named, &[why], Error::Usage))?);
-        let assumed =
-            warnings.iter().map(|line| reports::AssumptionKind::Setting.decisive(format!("With --set, {line}.")));
-        scenario.cluster.given.assumptions.extend(assumed);
+        let mut effects = applied.map_err(|why| refuse(named, &[why], Error::InvalidFile))?;
+        effects.extend(self.overrides.apply_to_clients(scenario).map_err(|why| refuse(named, &[why], Error::Usage))?);
+        effects.iter().for_each(|effect| scenario.cluster.given.add(effect));
+        let mut warnings = Vec::from_iter(effects.iter().map(ToString::to_string));
         warnings.extend(scenarios_file::config_warnings(scenario).into_iter().filter(|line| !earlier.contains(line)));
         print("warning", named, &warnings);
         match &self.software {

@@ -69,6 +69,12 @@ pub struct Scenario {
 }
 
 impl Scenario {
+    /// Takes what the user has said about the real system from the scenario that this one was generated for.
+    pub fn take_given(&mut self, origin: &Scenario) {
+        self.cluster.given.clone_from(&origin.cluster.given);
+        self.expect.waive.clone_from(&origin.expect.waive);
+    }
+
     /// The name of a scenario that is generated from its seed.
     pub const SWARM: &str = "swarm";
     /// The name of a mutation of a generated scenario.
@@ -226,9 +232,19 @@ pub struct Expect {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "super::limits::schema")]
     pub at_most: BTreeMap<String, crate::Limit>,
+    /// The parts of your system that a run may leave unchecked, by the names that its report prints, as for `--waive`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<String>")]
+    pub waive: Vec<reports::Waiver>,
 }
 
 impl Expect {
+    pub fn add_waivers(&mut self, waivers: &[reports::Waiver]) {
+        self.waive.extend_from_slice(waivers);
+        self.waive.sort();
+        self.waive.dedup();
+    }
+
     /// Allows the losses that Kafka documents, for a run that tests a broker. A stricter choice of the file remains.
     pub fn allow_losses(&mut self) {
         if self.allowed == Allowed::NoLoss {
@@ -264,6 +280,7 @@ impl Default for Expect {
             allowed: Allowed::NoLoss,
             converges_within: None,
             at_most: BTreeMap::new(),
+            waive: Vec::new(),
         }
     }
 }

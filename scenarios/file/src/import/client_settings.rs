@@ -1,7 +1,7 @@
 //! Applies Kafka's keys for clients to the workloads.
 
 use crate::grammar::kafka_configs::client_keys::{KEYS, MEMBERS, STRATEGY, TRANSACTIONAL};
-use crate::{ClientKind, Scenario, parse_for};
+use crate::{ClientKind, Scenario, SetEffect, parse_for};
 use std::collections::BTreeMap;
 use toml::{Table, Value};
 
@@ -20,8 +20,8 @@ fn typed(key: &str, text: &str) -> Value {
     }
 }
 
-/// Takes the names of Java's client and of librdkafka. The first in a list wins. Returns a line if our clients lack that assignor.
-fn set_strategy(fields: &mut Table, list: &str) -> Result<Option<String>, String> {
+/// Takes the names of Java's client and of librdkafka. The first in a list wins. Returns an effect if our clients lack that assignor.
+fn set_strategy(fields: &mut Table, list: &str) -> Result<Option<SetEffect>, String> {
     if !matches!(fields["protocol"].as_str(), Some("classic" | "cooperative")) {
         return Err(format!("--set: as in Kafka, {STRATEGY} needs group.protocol=classic"));
     }
@@ -43,15 +43,29 @@ fn set_strategy(fields: &mut Table, list: &str) -> Result<Option<String>, String
     fields.insert("protocol".to_owned(), protocol.into());
     fields.remove("assignor");
     fields.extend(assignor.map(|name| ("assignor".to_owned(), name.into())));
-    Ok(is_round_robin
-        .then(|| "our clients have no round robin, so they use the sticky assignor with eager rebalances".to_owned()))
+    let clause = "our clients have no round robin, so they use the sticky assignor with eager rebalances";
+    Ok(is_round_robin.then(|| SetEffect::NotSimulated { key: STRATEGY.to_owned(), clause: clause.to_owned() }))
 }
 
-/// Changes the workloads. Returns lines about the clients that a key does not reach.
+/// The effect of a key that the transactional workload `word` has no field for. `words` are the workloads that have one.
+fn without_field(key: &str, text: &str, words: &[&str], word: &str) -> SetEffect {
+    let clause = format!("{key} does not apply to the clients of `{word}`");
+    // Transactions need these values in Kafka too.
+    let is_implied = matches!((key, text), ("acks" | "enable.idempotence", _) | ("isolation.level", "read_committed"));
+    // The other keys are for kinds of group that this workload does not join.
+    let is_of_each_client = matches!(words, ["produce" | "consume"]);
+    if is_of_each_client && !is_implied {
+        SetEffect::NotSimulated { key: key.to_owned(), clause }
+    } else {
+        SetEffect::AsInKafka(clause)
+    }
+}
+
+/// Changes the workloads. Returns an effect for each client that a key does not reach.
 ///
 /// # Errors
 /// Why the grammar refuses a value.
-pub(crate) fn apply(values: &BTreeMap<String, String>, scenario: &mut Scenario) -> Result<Vec<String>, String> {
+pub(crate) fn apply(values: &BTreeMap<String, String>, scenario: &mut Scenario) -> Result<Vec<SetEffect>, String> {
     if values.is_empty() {
         return Ok(Vec::new());
     }
@@ -75,10 +89,12 @@ pub(crate) fn apply(values: &BTreeMap<String, String>, scenario: &mut Scenario) 
                 }
                 is_used = true;
             } else if TRANSACTIONAL.contains(&word.as_str()) {
-                lines.push(format!("{key} does not apply to the clients of `{word}`"));
+                lines.push(without_field(key, text, words, word));
             }
         }
-        lines.extend((!is_used).then(|| format!("{key} has no effect on clients: no workload has `{field}`")));
+        if !is_used {
+            lines.push(SetEffect::AsInKafka(format!("{key} has no effect on clients: no workload has `{field}`")));
+        }
     }
     let changed = read_again(&file.to_string())?;
     scenario.workloads = changed.workloads;

@@ -2,8 +2,7 @@
 
 use super::created_topics::CreatedTopic;
 use crate::{Scenario, suggestions};
-use reports::Assumption;
-use reports::AssumptionKind::{Setting, Unknown};
+use reports::Unverified;
 use reports::text::counted;
 use std::collections::{BTreeMap, BTreeSet};
 use toml::{Table, Value};
@@ -89,17 +88,19 @@ impl Layout {
     }
 
     /// Where a scenario differs from these nodes, and what the files do not show of them.
-    pub(crate) fn assumptions(&self, scenario: &Scenario) -> Vec<Assumption> {
+    pub(crate) fn requirements(&self, scenario: &Scenario) -> Vec<checker::Requirement> {
         let brokers = scenario.cluster.brokers;
         let other_size = self.broker_count().filter(|count| *count != brokers);
         let other_size = other_size.map(|count| {
-            Setting.decisive(format!(
-                "Your cluster has {}, but this scenario has {brokers}.",
-                counted(count.into(), "broker")
+            let own = counted(count.into(), "broker");
+            Unverified::BrokerCount.because(&format!(
+                "Your cluster has {own}, but this scenario has {brokers}. Use a scenario file without `brokers`."
             ))
         });
         let racks = (!self.broker_ids.is_empty() && !scenario.cluster.racks.is_empty()).then(|| {
-            Unknown.decisive("Your brokers take the scenario's racks in turn, in the order of their ids.".to_owned())
+            Unverified::Racks.because(
+                "No file shows the racks of your brokers, so they take the scenario's racks in the order of their ids.",
+            )
         });
         other_size.into_iter().chain(racks).collect()
     }

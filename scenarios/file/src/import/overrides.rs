@@ -10,7 +10,7 @@ use super::layout::Layout;
 use super::replication::{self, FACTOR};
 use super::size_keys::Size;
 use crate::grammar::cluster::Config;
-use crate::grammar::cluster::given_settings::{Given, UnknownSetting};
+use crate::grammar::cluster::given_settings::{Given, SetEffect, UnknownSetting};
 use crate::grammar::cluster::kafka_version::KafkaVersion;
 use crate::grammar::kafka_configs::check_value;
 use crate::grammar::kafka_configs::client_keys;
@@ -19,8 +19,7 @@ use crate::grammar::scenario::Scenario;
 use crate::grammar::values::config_value::ConfigValue;
 use crate::suggestions;
 use broker_node::KafkaKey;
-use reports::Assumption;
-use reports::AssumptionKind::{Ignored, Unknown};
+use reports::{Note, NoteKind, Unverified};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
@@ -38,7 +37,8 @@ pub struct Overrides {
     has_file: bool,
     /// In a hunt, the number of leading files that describe a laptop.
     laptops: Option<usize>,
-    assumptions: Vec<Assumption>,
+    notes: Vec<Note>,
+    requirements: checker::Requirements,
     unknown: Vec<UnknownSetting>,
 }
 
@@ -169,9 +169,12 @@ impl Overrides {
         for (key, replicas) in &self.layout.internal_replicas {
             self.nodes.entry((*key).to_owned()).or_insert(ConfigValue::Integer((*replicas).into()));
         }
+        self.requirements.extend(std::mem::take(&mut found.requirements));
         if !found.has_nodes() {
-            let text = "No file has the settings of your brokers, so the scenario decides them.";
-            self.assumptions.extend(found.assumptions.into_iter().chain([Unknown.decisive(text.to_owned())]));
+            let text = "No file has the settings of your brokers, so the scenario decides them. Add a broker's file \
+                with another --config.";
+            self.requirements.add(Unverified::BrokerSettings.because(text));
+            self.notes.extend(found.listed_notes);
             return Ok(found.notes);
         }
         if let Some(laptops) = self.laptops {
@@ -219,7 +222,7 @@ impl Overrides {
                 }
                 Effect::Harmless => "harmless",
                 Effect::Ignored => {
-                    self.assumptions.extend(likely_mistake(&shown));
+                    self.notes.extend(likely_mistake(&shown));
                     "ignored, as by Kafka 4"
                 }
                 Effect::Refused(why) => {
@@ -237,10 +240,10 @@ impl Overrides {
         self.nodes.extend(merged.assumed.into_iter().map(|(name, text)| (name, ConfigValue::typed(&text))));
         // The stored scenario shows the value that matters most, and the swarm's settings are never empty.
         self.nodes.entry("min.insync.replicas".to_owned()).or_insert(ConfigValue::Integer(1));
-        found.assumptions.sort();
-        found.assumptions.dedup();
-        found.notes.extend(found.assumptions.iter().map(|assumption| assumption.text.clone()));
-        self.assumptions.extend(found.assumptions);
+        found.listed_notes.sort();
+        found.listed_notes.dedup();
+        found.notes.extend(found.listed_notes.iter().map(|note| note.text.clone()));
+        self.notes.extend(found.listed_notes);
         Ok(found
             .notes
             .into_iter()
@@ -252,7 +255,8 @@ impl Overrides {
     pub fn describe(&self, given: &mut Given) {
         given.described =
             self.has_file.then(|| self.nodes.iter().map(|(key, value)| (key.clone(), value.to_string())).collect());
-        given.assumptions.clone_from(&self.assumptions);
+        given.notes.clone_from(&self.notes);
+        given.requirements.clone_from(&self.requirements);
         given.unknown.clone_from(&self.unknown);
     }
 
@@ -272,15 +276,17 @@ impl Overrides {
         !self.clients.is_empty()
     }
 
-    /// Changes the workloads, and returns warnings.
-    pub fn apply_to_clients(&self, scenario: &mut Scenario) -> Result<Vec<String>, String> {
+    /// Changes the workloads, and returns the effects that the user may not expect.
+    pub fn apply_to_clients(&self, scenario: &mut Scenario) -> Result<Vec<SetEffect>, String> {
         if !self.sizes.is_empty() {
             client_settings::read_again(&scenario.to_toml())?;
         }
         client_settings::apply(&self.clients, scenario).or_else(|why| {
             // Brokers have `request.timeout.ms` too, and take any value.
             let are_of_nodes = self.clients.keys().all(|key| self.nodes.contains_key(key));
-            if are_of_nodes { Ok(vec![format!("{why}; only the nodes get this value")]) } else { Err(why) }
+            let clause = format!("{why}; only the nodes get this value");
+            let effect = |key: &String| SetEffect::NotSimulated { key: key.clone(), clause: clause.clone() };
+            if are_of_nodes { Ok(self.clients.keys().map(effect).collect()) } else { Err(why) }
         })
     }
 
@@ -311,11 +317,11 @@ impl Overrides {
         }
     }
 
-    /// Changes the scenario. Returns lines about the values that its file keeps.
+    /// Changes the scenario, and returns the effects that the user may not expect.
     ///
     /// # Errors
     /// Why the scenario cannot run with these settings, and the remedy.
-    pub fn apply(&self, scenario: &mut Scenario, is_built_in: bool) -> Result<Vec<String>, String> {
+    pub fn apply(&self, scenario: &mut Scenario, is_built_in: bool) -> Result<Vec<SetEffect>, String> {
         let original = scenario.clone();
         if is_built_in {
             self.replace_topic_settings(scenario);
@@ -323,8 +329,8 @@ impl Overrides {
         self.created.iter().for_each(|topic| topic.replicate(scenario, is_built_in));
         self.layout.add_topics_to(scenario);
         let lines = self.change(scenario);
-        let differences = self.layout.assumptions(scenario);
-        scenario.cluster.given.assumptions.extend(differences);
+        let differences = self.layout.requirements(scenario);
+        scenario.cluster.given.requirements.extend(differences);
 
         if self.has_file && original.cluster.has_store() && !scenario.cluster.has_store() {
             let remedy = "try --set remote.log.storage.system.enable=true";
@@ -353,8 +359,9 @@ impl Overrides {
         Ok(lines)
     }
 
-    fn change(&self, scenario: &mut Scenario) -> Vec<String> {
-        let mut lines: Vec<String> = self.sizes.iter().filter_map(|size| size.apply(scenario)).collect();
+    fn change(&self, scenario: &mut Scenario) -> Vec<SetEffect> {
+        let resized = self.sizes.iter().filter_map(|size| size.apply(scenario));
+        let mut lines: Vec<SetEffect> = resized.map(SetEffect::AsInKafka).collect();
         self.describe(&mut scenario.cluster.given);
         if self.laptops.is_some() {
             let cluster = &mut scenario.cluster;
@@ -383,7 +390,8 @@ impl Overrides {
                     && key.broker_keys.split(',').any(is_given)
                 {
                     let (topic, key) = (&topic.name, key.name);
-                    lines.push(format!("topic {topic} keeps its own {key}={value}; change it with --set {key}=VALUE"));
+                    let clause = format!("topic {topic} keeps its own {key}={value}; change it with --set {key}=VALUE");
+                    lines.push(SetEffect::AsInKafka(clause));
                 }
             }
         }
@@ -392,14 +400,14 @@ impl Overrides {
 }
 
 /// Points out an ignored key that its author probably expects to work.
-fn likely_mistake(name: &str) -> Option<Assumption> {
+fn likely_mistake(name: &str) -> Option<Note> {
     let hint = if is_for_set(name) {
         "It is a key of clients or topics.".to_owned()
     } else {
         let mut simulated = KafkaKey::all().iter().filter(|key| is_simulated(key));
         format!("Did you mean {}?", simulated.find(|key| strsim::damerau_levenshtein(key.name, name) <= 2)?.name)
     };
-    Some(Ignored.decisive(format!("A broker of Kafka 4 ignores your {name}, and so does this run. {hint}")))
+    Some(NoteKind::Remark.note(format!("A broker of Kafka 4 ignores your {name}, and so does this run. {hint}")))
 }
 
 /// Whether `--set` takes this key for clients or topics.

@@ -408,8 +408,13 @@ fn read_expect<'a>(value: &Value<'a>, run: &Run, references: &References<'a>) ->
     });
     let converges_within = fields.get("converges-within").and_then(|value| value.parse());
     let at_most = fields.or("at-most", BTreeMap::new(), |value| crate::grammar::limits::read_limits(value, references));
+    let waive = fields.or("waive", Vec::new(), |value| {
+        let items = value.list("names of requirements")?;
+        let waivers: Vec<_> = items.iter().map(|item| item.parse()).collect();
+        waivers.into_iter().collect()
+    });
     fields.finish();
-    Some(Expect { verdict, checks, marks, by, allowed, converges_within, at_most })
+    Some(Expect { verdict, checks, marks, by, allowed, converges_within, at_most, waive })
 }
 
 /// Conditions by the time at which they must hold: `{ "20s" = "orders-0.acked >= 500" }`.

@@ -98,7 +98,7 @@ pub struct Judged {
     /// See [`reports::RunRecord::caveats`].
     pub caveats: Vec<String>,
     pub entries: Vec<Entry>,
-    pub assumptions: Vec<reports::Assumption>,
+    pub notes: Vec<reports::Note>,
     /// The longest time for which the application left work undone without a fault, and then went on.
     pub stall: Option<reports::Slow>,
     /// The application's own marks, also those that it has not reached.

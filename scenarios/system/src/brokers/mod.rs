@@ -104,7 +104,7 @@ impl SystemNodes {
         let log = processes.output.finish(&mut guests);
         report.run.guests = Some(guests);
         report.run.nodes = scenario.cluster.broker_ids().map(|id| (id, system.broker(id).name.clone())).collect();
-        deployment.compose.assumptions.iter().for_each(|assumption| report.notes.assume(assumption.clone()));
+        deployment.compose.differences.report_for_brokers(&mut report);
         BrokerRun { report, checkpoints, log }
     }
 }

@@ -26,7 +26,7 @@ const HARMLESS: [&str; 6] = [
     "cgroup cgroup_parent volumes.consistency volumes.bind.create_host_path volumes.bind.selinux \
      volumes.bind.propagation sysctls.net.core.somaxconn sysctls.net.ipv4.ip_unprivileged_port_start",
 ];
-/// Limits on memory. A run does not measure memory, and its verdict says so.
+/// Limits on memory. A run does not measure memory, so each one needs a waiver.
 const MEMORY_LIMITS: &str =
     "mem_limit memswap_limit oom_kill_disable shm_size deploy.resources.limits.memory volumes.tmpfs.size";
 /// Keys that are harmless with one of these values.

@@ -5,9 +5,11 @@
 //! | `resolve`, `program`, `variables` | get the resolved project, from a file or from the user's Compose |
 //! | `selection` | chooses the services that run |
 //! | `container`, `mounts`, `network`, `keys` | simulate each key of a service, or account for it |
+//! | `differences` | reports what a run does not simulate |
 //! | `jobs` | finds the topics that the project creates |
 
 mod container;
+mod differences;
 mod jobs;
 mod keys;
 mod mounts;
@@ -19,6 +21,7 @@ mod selection;
 mod tests;
 mod variables;
 
+pub use differences::{ClientSecurity, Differences};
 pub use resolve::{Resolved, resolve};
 pub use selection::Choice;
 pub use variables::learn_env_file;
@@ -28,9 +31,6 @@ use crate::services::member::{Member, Peer, Role};
 use crate::system_file::{host_name, starting_order};
 use broker_types::lean::{LeanMap, LeanSet};
 use network::{Brokers, Client};
-use reports::Assumption;
-use reports::AssumptionKind::{Ignored, NotSearched, Setting};
-use reports::text::list;
 use scenarios_file::compose::Condition;
 use scenarios_file::{CreatedTopic, MAX_INSTANCES, SCHEMA_REGISTRY, ServiceRole, service_roles};
 use selection::Selection;
@@ -90,7 +90,7 @@ impl<'a> Plan<'a> {
         let compose = Compose {
             cluster: brokers.all.iter().any(|(_, broker)| broker.is_kafka).then(|| self.resolved.text.clone()),
             topics: Vec::new(),
-            assumptions: self.assumptions(&members),
+            differences: Differences::new(self, &members),
             folder: Some(self.resolved.folder.clone()),
         };
         Ok((members, compose))
@@ -242,48 +242,5 @@ impl<'a> Plan<'a> {
             container: Some(container),
             ..Member::default()
         })
-    }
-
-    /// Where a run differs from the project.
-    fn assumptions(&self, members: &[Member]) -> Vec<Assumption> {
-        let services = &self.resolved.project.services;
-        let mut all = Vec::new();
-        let mut add = |names: Vec<String>, assume: &dyn Fn(String) -> Assumption| {
-            all.extend((!names.is_empty()).then(|| assume(list(&names))));
-        };
-        let named = |is_meant: &dyn Fn(&str, &ServiceRole) -> bool| {
-            Vec::from_iter(
-                self.roles.iter().filter(|(name, role)| is_meant(name, role)).map(|(name, _)| (*name).to_owned()),
-            )
-        };
-        let runs = |name: &str| self.selection.running.contains(name);
-        let is_replaced_job = |name: &str| self.selection.jobs.iter().any(|(job, _)| *job == name);
-
-        add(self.resolved.unset.clone(), &|names| {
-            Setting.minor(format!("The Compose file uses variables that are not set: {names}."))
-        });
-        add(named(&|_, role| matches!(role, ServiceRole::Broker(broker) if broker.has_security)), &|names| {
-            Setting
-                .decisive(format!("{names}: a listener has TLS or SASL. Only --tls and --user give the cluster those."))
-        });
-        add(named(&|name, _| is_replaced_job(name)), &|names| {
-            Ignored.minor(format!("The cluster has the topics of these jobs, which do not run: {names}."))
-        });
-        let is_of_kafka = |role: &ServiceRole| matches!(role, ServiceRole::Broker(_) | ServiceRole::ZooKeeper);
-        add(named(&|name, role| !is_of_kafka(role) && !runs(name) && !is_replaced_job(name)), &|names| {
-            Ignored.minor(format!("These services of the Compose file do not run: {names}."))
-        });
-        add(named(&|name, _| runs(name) && keys::limits_memory(&services[name])), &|names| {
-            NotSearched.minor(format!("A run does not measure memory, so it does not test the limits of {names}."))
-        });
-
-        let mounts = members.iter().flat_map(|member| &member.container).flat_map(|container| &container.mounts);
-        let shared = mounts.filter(|mount| mount.shared_as.is_some() && !mount.is_read_only);
-        let shared: LeanSet<_> = shared.map(|mount| mount.target.display().to_string()).collect();
-        add(shared.into_iter().collect(), &|paths| {
-            NotSearched
-                .minor(format!("Several containers share {paths}, so the power loss of one host loses nothing there."))
-        });
-        all
     }
 }

@@ -20,7 +20,8 @@ fn system(document: Value, selected: &[&str], left_out: &[&str]) -> Result<(Vec<
     let [selected, left_out] = [selected, left_out].map(|names| Vec::from_iter(names.iter().map(ToString::to_string)));
     let resolved = resolved(document)?;
     let (members, compose) = Plan::new(&resolved, Choice { selected: &selected, left_out: &left_out })?.system(&[])?;
-    Ok((members, compose.assumptions.iter().map(|assumption| format!("{} ", assumption.text)).collect()))
+    let notes = Vec::from_iter(compose.differences.notes.iter().map(|note| note.text.as_str())).join(" ");
+    Ok((members, format!("{notes} Limits: {}.", compose.differences.limit_memory.join(", "))))
 }
 
 fn members(services: Value) -> Vec<Member> {
@@ -82,7 +83,7 @@ fn the_cluster_replaces_brokers_and_jobs_and_the_verdict_lists_the_differences()
     assert_eq!(migrate.images, ["shop-migrate", "shop_migrate"]);
     assert_eq!((db.needs_kafka, admin.needs_kafka, db.health.as_ref().unwrap().interval.as_secs()), (false, true, 90));
     assert!(matches!(&db.mounts[0].kind, Kind::Bind(source) if source == "../shared") && db.mounts[0].is_read_only);
-    for part in ["which do not run: topics.", "file do not run: ui.", "does not test the limits of db."] {
+    for part in ["which do not run: topics.", "file do not run: ui.", "Limits: db."] {
         assert!(notes.contains(part), "{part}: {notes}");
     }
 }

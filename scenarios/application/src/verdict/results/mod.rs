@@ -11,8 +11,8 @@ use crate::input::sightings::{Fate, Kind, Sightings};
 use crate::{Activity, Finished, Goal, Guarantee, Identifiers, Judged, Seen};
 use checker::RequirementKind::Application;
 use checker::{CheckResult, Verdict};
-use reports::AssumptionKind;
 use reports::text::{counted, list};
+use reports::{NoteKind, Unverified};
 
 /// The most inputs and destinations that a sentence names.
 const SHOWN: usize = 5;
@@ -24,7 +24,7 @@ const SHOWN: usize = 5;
 pub fn learn(runs: &[Finished; 2]) -> Result<Expected, String> {
     let [first, second] = runs.each_ref().map(|run| match &run.fate {
         Some(Err(why)) => Err(why.clone()),
-        Some(Ok(fate)) if run.report.verdict == Verdict::Pass => Ok(fate),
+        Some(Ok(fate)) if run.report.verdict_as_simulated() == Verdict::Pass => Ok(fate),
         _ => {
             let why = reports::failure(&run.report).or(run.report.reasons.first().cloned()).unwrap_or_default();
             Err(format!("a run without faults did not pass: {why}"))
@@ -120,7 +120,8 @@ pub(super) fn judge(
     }
     for (topic, inputs) in &missing.diverted {
         let line = format!("{} diverted to {topic}, which gets none without faults.", of_all(inputs));
-        out.assumptions.push(AssumptionKind::Default.decisive(format!("An input in {topic} is diverted, not lost.")));
+        let reason = format!("Nothing shows that an input which ends in {topic} is handled, and not lost.");
+        out.requirements.add(Unverified::Diverted.of(&topic.name, &reason));
         out.lines.push(line);
     }
     out.checks.push(complete);
@@ -134,9 +135,11 @@ pub(super) fn judge(
                 out.requirements.add(Application.missing(RESULTS_ONCE, &why));
             }
             None if is_forbidden(destination.kind) => {
-                let text =
-                    format!("Repeats in {destination} are not checked, because runs without faults differ there.");
-                out.assumptions.push(AssumptionKind::NotSearched.decisive(text));
+                let reason = format!(
+                    "Repeats in {destination} are not checked, because runs without faults differ there; \
+                     --expect at-least-once allows them."
+                );
+                out.requirements.add(Unverified::Repeats.of(destination.id(), &reason));
             }
             None => {}
             Some(inputs) => {
@@ -160,7 +163,9 @@ pub(super) fn judge(
     }
 
     let learned = format!("Each input should reach {}, as it does without faults.", expected.destinations());
-    let uncovered = expected.uncovered().next().map(|_first| format!(", such as {}", some(expected.uncovered())));
-    let text = format!("{learned} The check covers nothing else{}.", uncovered.unwrap_or_default());
-    out.assumptions.push(AssumptionKind::Default.decisive(text));
+    out.notes.push(NoteKind::Detail.note(learned));
+    for destination in expected.uncovered() {
+        let reason = format!("The check cannot follow the input into {destination}; --check can test that result.");
+        out.requirements.add(Unverified::Destination.of(destination.id(), &reason));
+    }
 }

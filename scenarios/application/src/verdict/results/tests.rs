@@ -73,8 +73,19 @@ fn runs_without_faults_that_show_no_rule_give_no_check() {
 }
 
 #[test]
-fn a_pass_names_what_it_does_not_cover() {
-    let expected = "Each input should reach table orders and topic invoices, as it does without faults. \
-                    The check covers nothing else, such as table totals.";
-    assert_eq!(judged([SHOP; 2], &fate(SHOP), None).assumptions[0].text, expected);
+fn whatever_the_check_leaves_out_prevents_a_pass() {
+    let unverified = |without_faults, now| {
+        let requirements = judged(without_faults, &fate(now), None).requirements;
+        Vec::from_iter(requirements.into_iter().filter(|listed| listed.gap().is_some()).map(|listed| listed.name))
+    };
+    let whole = &SHOP[..2];
+    assert_eq!(unverified([whole; 2], whole), [""; 0]);
+    assert_eq!(unverified([SHOP; 2], SHOP), ["destination:table:totals"]);
+
+    let filtered: Content<'_> = &[(Topic, "invoices", ALL), (Table, "large", &[1])];
+    assert_eq!(unverified([filtered; 2], filtered), ["destination:table:large"]);
+    let twice: Content<'_> = &[(Table, "orders", &[0, 1, 1, 2]), (Topic, "invoices", ALL)];
+    assert_eq!(unverified([whole, twice], whole), ["repeats:table:orders"]);
+    let retried: Content<'_> = &[(Table, "orders", ALL), (Topic, "invoices", &[0, 2]), (Topic, "retry", &[1])];
+    assert_eq!(unverified([whole; 2], retried), ["diverted:retry"]);
 }

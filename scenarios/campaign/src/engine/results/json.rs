@@ -57,7 +57,7 @@ impl Results {
             "failures": summary.failures.values().map(group).collect::<Vec<_>>(),
             "kinds": summary.tally.kinds(),
             "slow": summary.slow.1.as_ref().map(slow),
-            "assumptions": summary.assumptions,
+            "assumptions": reports::notes_json(&summary.notes),
             "changed_methods": summary.changes(plan).as_ref().map(Changes::json),
             "swarm": (summary.totals.drawn > 0).then(|| json!({
                 "runs": summary.totals.drawn,

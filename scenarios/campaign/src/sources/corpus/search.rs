@@ -86,7 +86,7 @@ impl Search {
     fn variant(&self, mut scenario: Scenario, seed: u64) -> RunSpec {
         (scenario.name, scenario.run.seed) = (swarm::VARIANT.to_owned(), Some(seed));
         scenario.cluster.software = self.plan.scenarios[0].scenario.cluster.software.clone();
-        scenario.cluster.given = self.plan.scenarios[0].scenario.cluster.given.clone();
+        scenario.take_given(&self.plan.scenarios[0].scenario);
         let file = VariantFile::path(&self.out, Seed(seed));
         RunSpec { bug: self.plan.bug, ..RunSpec::new(&file.to_string_lossy(), scenario, seed) }
     }

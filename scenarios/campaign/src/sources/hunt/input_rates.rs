@@ -3,7 +3,7 @@
 //! A fast application ends a backlog before any of its timers fires. So a hunt also feeds it at a steady rate, and in bursts.
 
 use super::Hunter;
-use reports::{Assumption, AssumptionKind};
+use reports::{Note, NoteKind};
 use scenarios_application::{Goal, Profile};
 use scenarios_file::{Rate, SimDuration};
 use std::time::Duration;
@@ -18,7 +18,7 @@ const BURSTS: usize = 7;
 
 impl Hunter {
     /// A hunter for each further kind of traffic, or why there is none. `profile` is that of a backlog.
-    pub(super) fn with_other_traffic(&self, profile: &Profile) -> Result<Vec<Hunter>, Assumption> {
+    pub(super) fn with_other_traffic(&self, profile: &Profile) -> Result<Vec<Hunter>, Note> {
         let Some(goal @ Goal { feed: Some(feed), .. }) = self.goal() else { return Ok(Vec::new()) };
         let records = feed.records.len();
         if feed.interval.is_some() || records < 2 {
@@ -27,7 +27,7 @@ impl Hunter {
 
         let unsearched = |why| {
             let text = format!("The input was always there at the start, because {why}; --rate changes that.");
-            Err(AssumptionKind::NotSearched.decisive(text))
+            Err(NoteKind::NotSearched.note(text))
         };
         if profile.has_ended_itself {
             return unsearched("the application ends by itself");

@@ -11,7 +11,7 @@ use crate::record::{Record, VariantFile};
 use crate::sources::corpus::Choice;
 use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
-use reports::AssumptionKind::NotSearched;
+use reports::NoteKind::NotSearched;
 use scenarios_application::Finished;
 use scenarios_file::{Action, ClientKind, NoArguments, Scenario, Step, Trigger};
 use scenarios_program::{Error, Result};
@@ -184,7 +184,7 @@ pub(super) struct FaultyRuns {
     kinds: Vec<&'static str>,
     /// Run 0 has started a JVM, and the agent is there.
     delays_threads: bool,
-    unsearched: Vec<reports::Assumption>,
+    unsearched: Vec<reports::Note>,
     /// For each failing run of a resumed shard, its scenario. The corpus that chose it has changed since.
     resumed: Arc<Mutex<BTreeMap<u64, Scenario>>>,
     /// For each kind of failure, the run of this process with the fewest faults.
@@ -194,7 +194,7 @@ pub(super) struct FaultyRuns {
 impl FaultyRuns {
     fn new(mut hunter: Hunter, without_faults: &Finished, resumed: Arc<Mutex<BTreeMap<u64, Scenario>>>) -> Self {
         // A run that has failed may have had no chance to commit.
-        if without_faults.report.verdict == checker::Verdict::Pass {
+        if without_faults.report.verdict_as_simulated() == checker::Verdict::Pass {
             hunter.add_groups_without_commits(&without_faults.profile.groups_without_commits);
         }
 
@@ -206,14 +206,14 @@ impl FaultyRuns {
             () => scenarios_agent::jar().err().map(String::as_str),
         };
         let of_threads = lack.map(|why| {
-            NotSearched.decisive(format!(
+            NotSearched.note(format!(
                 "Races and deadlocks of Java threads were not searched. That needs the Java agent, but {why}."
             ))
         });
 
         let subject = subject_of(&hunter, without_faults);
         let others = hunter.with_other_traffic(&without_faults.profile);
-        let spared = subject.spares_offset_fetch().then(|| NotSearched.decisive(SPARED.to_owned()));
+        let spared = subject.spares_offset_fetch().then(|| NotSearched.note(SPARED));
         let unsearched = of_threads.into_iter().chain(spared).chain(others.as_ref().err().cloned()).collect();
         let kinds = schedule::kinds(&subject);
 
@@ -343,10 +343,10 @@ impl FaultyRuns {
         // The command of a run names the file of its faults, which is saved if a report shows that command.
         record.reproduce.clear();
         record.file = Some(VariantFile::of(spec));
-        record.assumptions.extend(self.unsearched.clone());
+        record.notes.extend(self.unsearched.clone());
         if hunter.guests() == 0 {
             let text = "Races of threads and power losses of the application are not searched in real time.";
-            record.assumptions.push(NotSearched.minor(text.to_owned()));
+            record.notes.push(NotSearched.note(text));
         }
         record.drawn_faults = Some(spec.scenario.steps.len());
         hunter.guide.iter().for_each(|guide| guide.ended(record, Some(&spec.scenario)));

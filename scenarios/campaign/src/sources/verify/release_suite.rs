@@ -203,6 +203,13 @@ impl ReleaseSuite {
         self.scenarios.values_mut().for_each(Named::run_to_end);
     }
 
+    pub fn waive(&mut self, waivers: &[reports::Waiver]) {
+        for named in self.scenarios.values_mut() {
+            named.scenario.expect.add_waivers(waivers);
+            named.flags.extend(waivers.iter().flat_map(|name| ["--waive".to_owned(), name.to_string()]));
+        }
+    }
+
     /// Each scenario once. The suite decides their order.
     pub fn scenarios(&self) -> Vec<Named> {
         self.scenarios.values().cloned().collect()

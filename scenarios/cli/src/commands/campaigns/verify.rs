@@ -41,6 +41,8 @@ pub(crate) struct VerifyArgs {
     #[arg(long, value_name = "ID", env = "TRIAL_BUG")]
     bug: Option<String>,
     #[command(flatten)]
+    waivers: crate::arguments::WaiverArgs,
+    #[command(flatten)]
     broker: BrokerArgs,
 }
 
@@ -135,6 +137,7 @@ fn suite(args: &VerifyArgs, software: &Software, index: Index) -> Result<Release
     if suite.needed() == 0 {
         return Err(Error::NothingSelected("this broker can run none of the scenarios".to_owned()));
     }
+    suite.waive(&args.waivers.waive);
     if accept.is_some() || args.baseline.version.is_some() {
         suite.run_to_end();
     }

@@ -13,7 +13,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 /// The flags that describe an application. `--user` is not among them, because it has a password.
-const KEYS: [&str; 18] = [
+const KEYS: [&str; 19] = [
     "topic",
     "copies",
     "feed",
@@ -32,6 +32,7 @@ const KEYS: [&str; 18] = [
     "max-size",
     "tls",
     "date",
+    "waive",
 ];
 
 /// What a file adds to a command line.
@@ -110,6 +111,7 @@ fn words_of(key: &str, values: &[String], file: &Path) -> Result<Vec<String>, St
 /// Accepts a table that lacks a required flag, because the command line can have that.
 fn check(words: &[String]) -> Result<(), String> {
     let flags = SimulationArgs::augment_args(clap::Command::new("trial").no_binary_name(true));
+    let flags = crate::arguments::WaiverArgs::augment_args(flags);
     match flags.try_get_matches_from(words) {
         Err(error) if error.kind() != ErrorKind::MissingRequiredArgument => {
             let text = error.to_string();

@@ -8,6 +8,7 @@ pub(crate) mod software;
 use super::values::config_value::ConfigValue;
 use super::values::target::{FIRST_CONTROLLER_ID, broker_id, node_number};
 use broker_types::NodeId;
+use given_settings::SetEffect;
 use kafka_version::KafkaVersion;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -224,7 +225,7 @@ impl Topic {
     }
 
     /// Takes omitted sizes from the cluster's settings, as in Kafka. Returns each key that does not apply, with a line that says why.
-    pub(crate) fn take_defaults(&mut self, cluster: &Cluster) -> Vec<(&'static str, String)> {
+    pub(crate) fn take_defaults(&mut self, cluster: &Cluster) -> Vec<(&'static str, SetEffect)> {
         let mut lines = Vec::new();
         for (key, size, is_omitted, most) in [
             ("num.partitions", &mut self.partitions, self.omitted.partitions, Topic::MAX_PARTITIONS),
@@ -235,16 +236,20 @@ impl Topic {
                 cluster.brokers,
             ),
         ] {
-            let why = match cluster.integer(key).filter(|wanted| wanted != size) {
+            let because = |why: &str| format!("topic {} has {size} in place of {key}, because {why}", self.name);
+            let effect = match cluster.integer(key).filter(|wanted| wanted != size) {
                 Some(wanted) if is_omitted && (1..=most).contains(&wanted) => {
                     *size = wanted;
                     continue;
                 }
-                Some(_) if is_omitted => format!("at most {most} are possible"),
-                Some(_) => "its file says so".to_owned(),
+                Some(_) if is_omitted => {
+                    let clause = because(&format!("at most {most} are possible"));
+                    SetEffect::NotSimulated { key: key.to_owned(), clause }
+                }
+                Some(_) => SetEffect::AsInKafka(because("its file says so")),
                 None => continue,
             };
-            lines.push((key, format!("topic {} has {size} in place of {key}, because {why}", self.name)));
+            lines.push((key, effect));
         }
         lines
     }

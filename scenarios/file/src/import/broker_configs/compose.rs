@@ -5,7 +5,7 @@ use super::images::{Image, Maker, Variable};
 use super::{Found, Node, compose_gaps, suggestions};
 use crate::import::compose::Project;
 use broker_node::KafkaKey;
-use reports::AssumptionKind::Ignored;
+use reports::NoteKind::{Detail, Remark};
 
 pub(super) fn read(project: &Project) -> Result<Found, String> {
     let mut found = Found { may_be_empty: true, ..Found::default() };
@@ -27,11 +27,7 @@ pub(super) fn read(project: &Project) -> Result<Found, String> {
                 let prefix = if image.maker == Maker::Bitnami { "KAFKA_CFG_" } else { "KAFKA_" };
                 let text =
                     format!("Your image ignores {name}, and so does this run. Its prefix for settings is {prefix}.");
-                found.assumptions.push(if crate::is_simulated(key) {
-                    Ignored.decisive(text)
-                } else {
-                    Ignored.minor(text)
-                });
+                found.listed_notes.push(if crate::is_simulated(key) { Remark } else { Detail }.note(text));
             }
         }
         found.nodes.push(Node { version: image.version, gap, ..Node::new(suggestions::shortened(name), properties) });

@@ -41,8 +41,10 @@ pub struct BrokerService {
     pub is_kafka: bool,
     /// The hosts and ports on which the broker listens, and those that it advertises.
     pub listeners: Vec<(String, u16)>,
-    /// Whether a listener for clients needs TLS or a password.
-    pub has_security: bool,
+    /// Whether a listener for clients needs TLS.
+    pub needs_tls: bool,
+    /// Whether a listener for clients needs a SASL login.
+    pub needs_login: bool,
     /// The ports on which the container serves something other than Kafka's protocol, each with what it serves.
     pub other_servers: Vec<(u16, &'static str)>,
     /// Whether the image reads `KAFKA_CREATE_TOPICS`. The images of Apache, Confluent and Bitnami ignore it.
@@ -151,13 +153,13 @@ impl<'a> Traits<'a> {
         lists.flat_map(|list| list.split(',')).filter_map(address).chain(of_redpanda).chain(old).collect()
     }
 
-    fn has_security(&self) -> bool {
+    /// Whether the name of the security protocol of an advertised listener contains `word`.
+    fn has_protocol(&self, word: &str) -> bool {
         let list = |key: &str| self.settings.get(key).into_iter().flat_map(|list| list.split(',')).map(str::trim);
         list("advertised.listeners").filter_map(|listener| listener.split(':').next()).any(|name| {
             let mapped =
                 list("listener.security.protocol.map").find_map(|pair| pair.strip_prefix(name)?.strip_prefix(':'));
-            let protocol = mapped.unwrap_or(name);
-            protocol.starts_with("SASL") || protocol == "SSL"
+            mapped.unwrap_or(name).to_ascii_uppercase().contains(word)
         })
     }
 
@@ -188,7 +190,8 @@ impl<'a> Traits<'a> {
         BrokerService {
             is_kafka: !self.is_redpanda(),
             listeners: self.listeners(),
-            has_security: self.has_security(),
+            needs_tls: self.has_protocol("SSL"),
+            needs_login: self.has_protocol("SASL"),
             other_servers: self.other_servers(),
             creates_topics: !self.is_redpanda() && Image::of(self.service).maker == Maker::Unknown,
         }

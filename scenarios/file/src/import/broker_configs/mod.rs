@@ -21,7 +21,7 @@ use super::properties::other_format;
 use crate::grammar::cluster::kafka_version::ELIGIBLE_LEADERS;
 use crate::{KafkaVersion, suggestions};
 use node::Node;
-use reports::AssumptionKind::Setting;
+use reports::NoteKind::Detail;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,8 +43,12 @@ pub(crate) struct Found {
     /// A Compose file or a resource describes a cluster even without any key.
     may_be_empty: bool,
     pub(super) layout: Layout,
+    /// The lines that are printed when the files are read.
     pub(crate) notes: Vec<String>,
-    pub(crate) assumptions: Vec<reports::Assumption>,
+    /// The notes that the report of each run lists.
+    pub(crate) listed_notes: Vec<reports::Note>,
+    /// Where each run differs from the files.
+    pub(crate) requirements: checker::Requirements,
 }
 
 /// Reads the files of one cluster, each with its name. `check` can refuse the keys of a file.
@@ -70,7 +74,8 @@ pub(crate) fn read_all(files: &[(&str, &[u8])], check: fn(&Properties) -> Result
         all.nodes.extend(found.nodes);
         all.layout.extend(found.layout).map_err(named)?;
         all.notes.extend(found.notes.into_iter().map(named));
-        all.assumptions.extend(found.assumptions);
+        all.listed_notes.extend(found.listed_notes);
+        all.requirements.extend(found.requirements);
     }
 
     all.fill_gaps();
@@ -145,8 +150,8 @@ impl Found {
             let Some((index, other)) = same_role.min_by_key(|(_, other)| has_other_id(other)) else { continue };
 
             let [name, source] = [&node.name, &other.name].map(|name| suggestions::shortened(name));
-            self.assumptions
-                .push(Setting.minor(format!("The settings that {name} does not show are those of {source}.")));
+            self.listed_notes
+                .push(Detail.note(format!("The settings that {name} does not show are those of {source}.")));
             node.complete_from(other);
             used[index] = true;
         }

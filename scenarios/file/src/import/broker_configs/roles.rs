@@ -10,7 +10,7 @@ use super::{Found, Properties, suggestions};
 use crate::UnknownSetting;
 use crate::grammar::cluster::kafka_version::ELIGIBLE_LEADERS;
 use broker_node::KafkaKey;
-use reports::AssumptionKind::{Ignored, Unknown};
+use reports::NoteKind::Remark;
 use std::collections::BTreeSet;
 
 /// The beginnings of the keys by which controllers decide.
@@ -39,6 +39,14 @@ pub(crate) struct Merged {
     /// See [`Found::if_unknown`].
     pub(crate) assumed: Properties,
     pub(crate) unknown: Vec<UnknownSetting>,
+}
+
+/// Why the value of a key is not simply the one in the user's file.
+enum Choice {
+    /// The real cluster ignores the other values too.
+    AsInKafka(String),
+    /// The files do not show which value counts, so the run takes the less safe one.
+    Unknown(String),
 }
 
 impl Found {
@@ -125,7 +133,7 @@ impl Found {
     ///
     /// # Errors
     /// The names of two nodes of the deciding role that differ in the key.
-    fn choose(&self, key: &KafkaKey) -> Result<(Option<String>, Option<reports::Assumption>), String> {
+    fn choose(&self, key: &KafkaKey) -> Result<(Option<String>, Option<Choice>), String> {
         let name = key.name;
         let role = self.deciding_role(name);
         let deciding = self.nodes_of(role.unwrap_or(Role::Broker));
@@ -138,9 +146,9 @@ impl Found {
 
         let chosen = self.value(first, name).cloned();
         let mut unused = self.nodes.iter().map(|node| self.changed_value(Some(node), key)).filter(|own| *own != value);
-        let assumption = match role.map(Role::name) {
+        let choice = match role.map(Role::name) {
             Some(role) => unused.any(|own| own.is_some()).then(|| {
-                Ignored.decisive(format!(
+                Choice::AsInKafka(format!(
                     "Your {name} is set on a node that is not a {role}, but the {role}s' value counts."
                 ))
             }),
@@ -153,20 +161,20 @@ impl Found {
                     "Your brokers and controllers differ in {name}. The controllers' value counts if the cluster began \
                      with Kafka 4.1 or later, which is unknown. The run assumes the lower value; choose with --set."
                 );
-                return Ok((lowest.flatten().cloned(), Some(Unknown.decisive(text))));
+                return Ok((lowest.flatten().cloned(), Some(Choice::Unknown(text))));
             }
             None if SIZES.contains(&name) => return Err(format!("{name} (the brokers and the controllers)")),
             // The other keys limit the connections and the metadata log of each node. Clients connect only to brokers.
             None => None,
         };
-        Ok((chosen, assumption.or_else(|| self.replaced_by_cluster(name))))
+        Ok((chosen, choice.or_else(|| self.replaced_by_cluster(name))))
     }
 
-    fn replaced_by_cluster(&self, key: &str) -> Option<reports::Assumption> {
+    fn replaced_by_cluster(&self, key: &str) -> Option<Choice> {
         let shared = self.cluster_wide.get(key)?;
         let is_replaced = self.nodes.iter().any(|node| node.properties.get(key).is_some_and(|own| own != shared));
         let text = format!("Your {key} has a value for the whole cluster, which replaces the value in a node's file.");
-        is_replaced.then(|| Ignored.decisive(text))
+        is_replaced.then_some(Choice::AsInKafka(text))
     }
 
     /// # Errors
@@ -196,23 +204,23 @@ impl Found {
                     // The less safe value can explain a failure.
                     if key.name == MINIMUM || value == "true" {
                         let text = format!("{cause}, so the run assumes {name}={value}. {remedy}");
-                        self.assumptions.push(Unknown.decisive(text));
+                        self.listed_notes.push(Remark.note(text));
                     }
                     merged.assumed.insert(name, value.to_owned());
                     continue;
                 }
             }
             match self.choose(key) {
-                Ok((value, assumption)) => {
-                    let unknown = assumption.iter().filter(|assumption| assumption.kind == Unknown);
-                    merged.unknown.extend(
-                        unknown.map(|assumption| UnknownSetting {
-                            key: Some(name.clone()),
-                            reason: assumption.text.clone(),
-                        }),
-                    );
+                Ok((value, choice)) => {
+                    match choice {
+                        Some(Choice::Unknown(text)) => {
+                            merged.unknown.push(UnknownSetting { key: Some(name.clone()), reason: text.clone() });
+                            self.listed_notes.push(Remark.note(text));
+                        }
+                        Some(Choice::AsInKafka(text)) => self.listed_notes.push(Remark.note(text)),
+                        None => {}
+                    }
                     merged.shown.extend(value.map(|value| (name, value)));
-                    self.assumptions.extend(assumption);
                 }
                 Err(difference) => differences.push(difference),
             }

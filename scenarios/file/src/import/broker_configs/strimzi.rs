@@ -1,7 +1,8 @@
 //! Strimzi's resources `Kafka` and `KafkaNodePool`, alone or among other resources.
 
 use super::{Found, Node, Properties, scalar, suggestions, versions};
-use reports::AssumptionKind::{Ignored, Setting};
+use reports::NoteKind::Remark;
+use reports::Unverified;
 use serde_json::Value;
 
 pub(super) const API_GROUP: &str = "kafka.strimzi.io";
@@ -61,7 +62,7 @@ pub(super) fn read(resources: &[&Value]) -> Result<Found, String> {
         let mut config = config.collect::<Result<Properties, String>>()?;
         for (key, value) in config.extract_if(.., |key, _| is_forbidden(key)) {
             let key = suggestions::shortened(broker_node::shown_key(&key, &value));
-            found.assumptions.push(Ignored.decisive(format!("Strimzi ignores your {key}, and so does this run.")));
+            found.listed_notes.push(Remark.note(format!("Strimzi ignores your {key}, and so does this run.")));
         }
         if !kafka["spec"]["kafka"]["tieredStorage"].is_null() {
             config.insert("remote.log.storage.system.enable".to_owned(), "true".to_owned());
@@ -99,8 +100,8 @@ fn count_nodes(found: &mut Found, resources: &[&Value]) -> Result<(), String> {
     }
     let is_combined = combined == brokers && combined == controllers;
     if combined > 0 && !is_combined {
-        let text = "Only some of your nodes are both broker and controller. The run separates these roles.";
-        found.assumptions.push(Setting.decisive(text.to_owned()));
+        let text = "Only some of your nodes are both broker and controller, but the run separates these roles.";
+        found.requirements.add(Unverified::NodeRoles.because(text));
     }
 
     let of_cluster = of_kind("Kafka").next().map_or(Ok(None), |kafka| replicas(&kafka["spec"]["kafka"]))?;

@@ -68,14 +68,14 @@ impl Threads {
         Some(self.faults.get(&record)?.sites.clone())
     }
 
-    pub(crate) fn assumptions(&self) -> Vec<reports::Assumption> {
+    pub(crate) fn notes(&self) -> Vec<reports::Note> {
         let skipped = self.skipped.iter().map(|(count, first)| {
             format!("The Java agent left out {} of its work, first {first}.", counted(*count, "part"))
         });
         let unseen = self.with_virtual_threads.iter().map(|host| {
             format!("Deadlocks of the virtual threads of {host} were not checked, because Java does not report them.")
         });
-        skipped.chain(unseen).map(|text| reports::AssumptionKind::NotSearched.decisive(text)).collect()
+        skipped.chain(unseen).map(|text| reports::NoteKind::NotSearched.note(text)).collect()
     }
 
     /// `None` in a run without the agent.

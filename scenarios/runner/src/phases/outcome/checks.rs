@@ -7,7 +7,7 @@ use crate::phases::evidence::Evidence;
 use crate::phases::judge_failures;
 use crate::phases::options::Options;
 use checker::{CheckInfo, CheckResult, Harmed, History, Reason, RequirementKind, Requirements, SimTime, Status, cite};
-use reports::Assumption;
+use reports::Note;
 use reports::impact::{Entry, Kind};
 use scenarios_file::Scenario;
 use sim::NodePanic;
@@ -43,7 +43,7 @@ pub(super) struct CheckedRun {
     pub(super) remarks: Vec<String>,
     /// See [`reports::RunRecord::caveats`].
     pub(super) caveats: Vec<String>,
-    pub(super) assumptions: Vec<Assumption>,
+    pub(super) notes: Vec<Note>,
     pub(super) stall: Option<reports::Slow>,
 }
 
@@ -99,7 +99,7 @@ pub(super) fn check_run(
         add_replaced_records(&mut checks, &seen);
     }
     checks.extend(of_clients.checks);
-    let (of_threads, about_agent) = evidence.shared.threads(|threads| (threads.check(), threads.assumptions()));
+    let (of_threads, about_agent) = evidence.shared.threads(|threads| (threads.check(), threads.notes()));
     checks.extend(of_threads);
 
     let mut requirements = Requirements::default();
@@ -139,7 +139,7 @@ pub(super) fn check_run(
         remarks: [of_clients.lines, omissions, tolerated, unobservable].concat(),
         caveats: of_clients.caveats,
         stall: of_clients.stall,
-        assumptions: of_clients.assumptions.into_iter().chain(about_agent).collect(),
+        notes: of_clients.notes.into_iter().chain(about_agent).collect(),
     }
 }
 

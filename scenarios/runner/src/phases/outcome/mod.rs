@@ -1,9 +1,9 @@
 //! The last phase: [`checks`] checks the evidence, and [`report`] assembles the report.
 
-mod assumptions;
 mod checks;
 mod limits;
 pub(crate) mod node_failures;
+mod node_settings;
 pub(super) mod real_cluster;
 mod report;
 pub(super) mod requirements;

@@ -1,7 +1,7 @@
 //! Assembles the report of a checked run: its verdict, its timeline, its client impact and the known causes.
 
-use super::assumptions;
 use super::checks::CheckedRun;
+use super::node_settings;
 use crate::cluster::{Behavior, Layout, View, scenery};
 use crate::phases::checker_context;
 use crate::phases::evidence::Evidence;
@@ -85,8 +85,13 @@ pub(super) fn assemble(
         caveats: run.caveats,
         requirements: run.requirements,
         slow: run.checks.iter().filter_map(slow).chain(run.stall).collect(),
+        waivers: scenario.expect.waive.clone(),
         ..Notes::default()
     };
+    let given = &scenario.cluster.given;
+    report.notes.requirements.extend(given.requirements.clone());
+    given.notes.iter().cloned().chain(run.notes).for_each(|note| report.notes.list(note));
+    node_settings::report_differences(report, scenario);
     report.conclude();
     report.signals = view.signals.finish(scenario, report);
     software.add_logs(report);
@@ -94,9 +99,6 @@ pub(super) fn assemble(
     let mut impact = Impact::new(&report.run, &facts, &run.harmed, run.application_impact);
     run.unmeasured.into_iter().for_each(|kind| impact.mark_unmeasured(kind));
     impact.retain_fixes(&|entry, fix| fixes::settings(fix, entry, scenario).is_some());
-    for assumption in assumptions::of(scenario).into_iter().chain(run.assumptions) {
-        report.notes.assume(assumption);
-    }
     report.impact = Some(impact);
 
     if behavior.is_black_box() {

@@ -22,8 +22,8 @@ use std::time::Duration;
 
 /// The most seeds of inconclusive runs that a summary lists.
 const LISTED_SEEDS: usize = 1000;
-/// The most assumptions that it lists.
-const LISTED_ASSUMPTIONS: usize = 1000;
+/// The most notes that a summary lists.
+const LISTED_NOTES: usize = 1000;
 
 /// All failures of one signature.
 #[derive(Clone, Debug)]
@@ -105,7 +105,7 @@ pub struct Summary {
     executed: BTreeSet<usize>,
     /// The number of runs that have needed overtime, and the slowest wait with the command of its run.
     pub(crate) slow: (u64, Option<(reports::Slow, String)>),
-    pub(crate) assumptions: BTreeSet<reports::Assumption>,
+    pub(crate) notes: BTreeSet<reports::Note>,
     pub(crate) counts: Counts,
     /// How many runs have exercised each scenario and each of its parts, by their names in the plan.
     exercised: BTreeMap<String, u64>,
@@ -199,9 +199,9 @@ impl Summary {
                 add(allowed.findings.entry(case(check)).or_default(), count);
             }
         }
-        self.assumptions.extend(record.assumptions.iter().cloned());
-        while self.assumptions.len() > LISTED_ASSUMPTIONS {
-            self.assumptions.pop_last();
+        self.notes.extend(record.notes.iter().cloned());
+        while self.notes.len() > LISTED_NOTES {
+            self.notes.pop_last();
         }
         if let Some(slow) = record.slow.clone() {
             self.slow = (self.slow.0 + 1, self.slow.1.take().max(Some((slow, record.reproduce.clone()))));
@@ -368,7 +368,7 @@ impl Summary {
             has_no_new_violation: self.tally.excuses_violations(),
             faults: self.all_faults(),
             remarks,
-            assumptions: self.assumptions.iter().cloned().collect(),
+            notes: self.notes.iter().cloned().collect(),
             ..self.totals.clone()
         };
         report.require(self.requirements());

@@ -4,7 +4,7 @@ use super::Summary;
 use crate::plan::Identity;
 use crate::record::Record;
 use broker_types::lean::{LeanMap, LeanSet};
-use checker::RequirementKind::{Application, Coverage, Determinism, Fault, Guarantee, Limit, Runs, Scenario};
+use checker::RequirementKind::{Application, Coverage, Determinism, Fault, Fidelity, Guarantee, Limit, Runs, Scenario};
 use checker::{Requirement, RequirementKind, Requirements, Status, Verdict};
 use reports::CampaignReport;
 use reports::kinds::Standing;
@@ -43,6 +43,7 @@ fn keep_least(kept: &mut Option<String>, reason: &str) {
 fn counts_for_campaign(record: &Record, unchecked: &Requirement) -> bool {
     match unchecked.kind {
         Application | Limit if unchecked.name != checker::COMPLETE_RUN => true,
+        Fidelity => true,
         // Without a known failure, the run counts as a failure or as an inconclusive run of the swarm.
         _ if record.decisions.is_empty() => false,
         // The swarm promises no fault and no mark, but a tolerated failure must not hide the final checks.
@@ -196,6 +197,7 @@ impl Summary {
             let runs = counted(count.missing_runs, "run");
             all.push(match kind {
                 Application | Limit => kind.missing(name, &format!("in {runs}, {reason}")),
+                Fidelity => kind.missing(name, reason),
                 _ => kind.missing(name, &format!("Not checked in {runs}: {reason}")),
             });
         }
