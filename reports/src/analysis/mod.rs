@@ -1,6 +1,6 @@
 //! What a run means: its verdict, its timeline, and its impact on clients with the recorded causes.
 
-pub(crate) mod campaign;
+pub mod campaign;
 mod changes;
 pub(crate) mod failure;
 mod guests;

@@ -1,7 +1,7 @@
 //! Times, numbers and lists as text.
 
 pub(crate) mod hex;
-pub(crate) mod printable;
+pub mod printable;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -61,7 +61,7 @@ pub fn list(items: &[String]) -> String {
 }
 
 /// Rows of cells as lines with aligned columns. A table that is too wide continues below, again with its first column.
-pub(crate) fn columns(rows: &[Vec<String>], indent: usize) -> String {
+pub fn columns(rows: &[Vec<String>], indent: usize) -> String {
     let width = |index: usize| {
         rows.iter().filter_map(|row| row.get(index)).map(|cell| cell.chars().count() + 2).max().unwrap_or(0)
     };

@@ -32,7 +32,7 @@ pub fn printable(text: &str, color: bool) -> String {
 }
 
 /// The same as one line without colors.
-pub(crate) fn printable_line(text: &str) -> String {
+pub fn printable_line(text: &str) -> String {
     printable(&text.lines().collect::<Vec<_>>().join(" "), false)
 }
 

@@ -1,10 +1,8 @@
 //! Two runs side by side: what differs in their scenarios, their results and their events.
 
-use crate::analysis::RunReport;
-use crate::analysis::failure;
-use crate::analysis::impact::Kind;
-use crate::analysis::timeline;
-use crate::text::{number, wrapped};
+use reports::RunReport;
+use reports::impact::Kind;
+use reports::text::{number, wrapped};
 use serde_json::{Value, json};
 use similar::{ChangeTag, TextDiff};
 use std::fmt::Write;
@@ -46,7 +44,7 @@ pub fn diff(first: &Side<'_>, second: &Side<'_>) -> String {
     }
     let _ = writeln!(text, "\nWhat happened");
     let events = |report: &RunReport| {
-        let lines = timeline::timeline(report, usize::MAX);
+        let lines = reports::whole_timeline(report);
         lines.into_iter().map(|line| line + "\n").collect::<String>()
     };
     changes(&mut text, &events(first.report), &events(second.report), true);
@@ -61,8 +59,8 @@ pub fn diff_json(first: &Side<'_>, second: &Side<'_>) -> Value {
     json!({
         "schema": "kafka-trial/diff/v1",
         "scenario": lines.lines().collect::<Vec<_>>(),
-        "first": crate::render::json::run_json(first.report),
-        "second": crate::render::json::run_json(second.report),
+        "first": reports::run_json(first.report),
+        "second": reports::run_json(second.report),
     })
 }
 
@@ -90,7 +88,7 @@ fn results(report: &RunReport, kinds: &[Kind]) -> Vec<(&'static str, String)> {
     });
     let others = [
         ("verdict", report.verdict.to_string()),
-        ("first violation", failure::first_check(report).unwrap_or("none").to_owned()),
+        ("first violation", reports::first_check(report).unwrap_or("none").to_owned()),
         ("acknowledged", number(clients.sends.ok)),
         ("not acknowledged", number(clients.sends.failed + clients.sends.unknown)),
         ("read", number(clients.read)),

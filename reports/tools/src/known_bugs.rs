@@ -1,9 +1,9 @@
 //! The table of the known bugs of a build, as text, JSON and part of a page.
 
-use crate::analysis::campaign::kinds::Share;
-use crate::analysis::campaign::known_bugs::{KnownBugRuns, Presence};
-use crate::render::campaign::page::heads;
+use crate::campaign::page::heads;
 use maud::{Markup, html};
+use reports::campaign::kinds::Share;
+use reports::campaign::known_bugs::{KnownBugRuns, Presence};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;

@@ -1,15 +1,14 @@
 //! The verdict on a build, as text, JSON and a page.
 
-use crate::analysis::campaign::CampaignReport;
-use crate::analysis::campaign::kinds;
-use crate::analysis::verdict::coverage;
-use crate::analysis::verdict::notes::Note;
-use crate::model::changes::Changes;
-use crate::render::campaign::page::{cells, guarantees, heads, page};
-use crate::render::known_bugs::{self, KnownBugs};
-use crate::text::{counted, number, wrapped};
+use crate::campaign::page::{cells, guarantees, heads, page};
+use crate::known_bugs::{self, KnownBugs};
 use broker_types::Mark;
 use maud::html;
+use reports::Note;
+use reports::campaign::CampaignReport;
+use reports::campaign::kinds;
+use reports::changes::Changes;
+use reports::text::{counted, number, wrapped};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -159,7 +158,7 @@ impl Verification {
         let campaign = &self.campaign;
         let off: BTreeSet<&str> = campaign.turned_off.keys().map(|(_, check)| check.as_str()).collect();
         let never = off.iter().copied().filter(|check| !campaign.cases.contains_key(*check));
-        let never = coverage::names(never.collect(), &|_| true);
+        let never = reports::coverage_names(never.collect(), &|_| true);
         let prominent = campaign.notes.iter().filter(|note| !note.is_detail());
 
         let allowed = counted(campaign.passed_with_findings, "run");

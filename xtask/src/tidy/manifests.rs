@@ -25,6 +25,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("checker-histories", &[]),
     ("commit", &[]),
     ("reports", &["broker-types", "checker"]),
+    ("reports-tools", &["broker-types", "checker", "reports"]),
     ("xtask", &[]),
 ];
 

@@ -28,7 +28,7 @@ impl Standing {
         self <= Standing::Old
     }
 
-    pub(crate) fn word(self) -> &'static str {
+    pub fn word(self) -> &'static str {
         ["accepted", "old", "undecided", "new"][self as usize]
     }
 }
@@ -66,7 +66,7 @@ pub struct KindReport {
 }
 
 impl KindReport {
-    pub(crate) fn evidence(&self) -> String {
+    pub fn evidence(&self) -> String {
         let Decision { tested, baseline, note, .. } = &self.decision;
         let [here, there] =
             [tested, baseline].map(|share| format!("{} of {}", share.failed, counted(share.runs, "seed")));
@@ -80,7 +80,7 @@ impl KindReport {
         (rates + &excluded.unwrap_or_default() + note).trim_end().to_owned()
     }
 
-    pub(crate) fn heading(&self) -> String {
+    pub fn heading(&self) -> String {
         format!("{}  {} · {}", self.decision.standing.word().to_uppercase(), self.kind, counted(self.count, "run"))
     }
 
@@ -92,7 +92,7 @@ impl KindReport {
 /// The most kinds that a terminal describes.
 const DESCRIBED: usize = 5;
 
-pub(crate) fn text(kinds: &[KindReport]) -> String {
+pub fn text(kinds: &[KindReport]) -> String {
     let described = kinds.iter().take(DESCRIBED).map(KindReport::text);
     described.chain(kinds.iter().skip(DESCRIBED).map(|kind| kind.heading() + "\n")).collect()
 }

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// At most this many other failures are named.
-pub(crate) const NAMED: usize = 5;
+pub const NAMED: usize = 5;
 /// A finished or interrupted campaign.
 #[derive(Clone, Debug, Default)]
 pub struct CampaignReport {
@@ -98,7 +98,7 @@ impl CampaignReport {
         self.without_run = names;
     }
 
-    pub(crate) fn faults_without_effect(&self) -> Vec<&str> {
+    pub fn faults_without_effect(&self) -> Vec<&str> {
         self.faults.iter().filter(|(_, runs)| runs.took_effect == 0).map(|(kind, _)| kind.as_str()).collect()
     }
 }
@@ -125,7 +125,7 @@ impl NotJudged {
         }
     }
 
-    pub(crate) fn summary(&self) -> Option<String> {
+    pub fn summary(&self) -> Option<String> {
         let cases = self.cases.iter().map(|(reason, count)| format!("{} ({reason})", counted(*count, "case")));
         (self.runs > 0)
             .then(|| format!("Not checked in {}: {}.", counted(self.runs, "run"), Vec::from_iter(cases).join(", ")))
@@ -169,7 +169,7 @@ fn scenarios<'a>(keys: impl Iterator<Item = &'a (String, String)>) -> String {
 }
 
 /// What the verdicts do not show: checks that were turned off, cases that were not judged, and allowed findings.
-pub(crate) fn notes(report: &CampaignReport) -> Vec<String> {
+pub fn notes(report: &CampaignReport) -> Vec<String> {
     let checks: LeanSet<&str> = report.turned_off.keys().map(|(_, check)| check.as_str()).collect();
     let off = (!checks.is_empty()).then(|| {
         let checks = Vec::from_iter(checks);
@@ -239,7 +239,7 @@ pub struct Guarantee {
 }
 
 /// `500 runs: 498 pass, 2 violations`
-pub(crate) fn result(report: &CampaignReport) -> String {
+pub fn result(report: &CampaignReport) -> String {
     let count_of = |(name, count): (&String, &u64)| match name.as_str() {
         "violation" | "panic" | "hang" => counted(*count, name),
         "crash" if *count > 1 => format!("{} crashes", number(*count)),

@@ -20,7 +20,7 @@ pub struct Reach {
 }
 
 #[derive(Serialize)]
-pub(crate) struct Row {
+pub struct Row {
     pub feature: &'static str,
     pub runs: u64,
     pub signals: u64,
@@ -49,7 +49,7 @@ impl Reach {
     }
 
     /// Features that no run has reached have a row, too.
-    pub(crate) fn rows(&self) -> Vec<Row> {
+    pub fn rows(&self) -> Vec<Row> {
         let last_quarter = self.sorted_runs().get(self.runs.len() * 3 / 4).copied().unwrap_or(0);
         let mut features = FEATURES.to_vec();
         features.retain(|(feature, ..)| *feature != Feature::Application || self.features.contains_key(feature));
@@ -70,7 +70,7 @@ impl Reach {
     }
 
     /// Numbers of runs, each with the number of signals that those have reached.
-    pub(crate) fn curve(&self) -> Vec<(u64, u64)> {
+    pub fn curve(&self) -> Vec<(u64, u64)> {
         let (runs, points) = (self.sorted_runs(), self.runs.len().min(POINTS));
         let reached = |count: usize| self.signals.values().filter(|(first, _)| *first <= runs[count - 1]).count();
         (1..=points)
@@ -80,7 +80,7 @@ impl Reach {
     }
 
     /// `None` without signals, as in the shards of earlier releases.
-    pub(crate) fn sentence(&self) -> Option<String> {
+    pub fn sentence(&self) -> Option<String> {
         let late = number(self.rows().iter().map(|row| row.new_in_last_quarter).sum());
         let (all, last) = (
             counted(self.signals.len() as u64, "coverage feature"),

@@ -61,7 +61,7 @@ impl CampaignReport {
     }
 
     /// What was not checked, but does not prevent a pass.
-    pub(crate) fn unchecked(&self) -> Vec<String> {
+    pub fn unchecked(&self) -> Vec<String> {
         self.sentences(false)
     }
 

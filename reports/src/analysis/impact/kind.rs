@@ -128,11 +128,11 @@ impl Kind {
     }
 
     /// Whether a healthy run has an amount, too.
-    pub(crate) fn is_gauge(self) -> bool {
+    pub fn is_gauge(self) -> bool {
         (Kind::Lag..=Kind::UsualLatency).contains(&self)
     }
 
-    pub(crate) fn show(self, amount: u64) -> String {
+    pub fn show(self, amount: u64) -> String {
         if self.is_time() && amount > 0 { short_time(Duration::from_millis(amount)) } else { number(amount) }
     }
 

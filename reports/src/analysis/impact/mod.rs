@@ -16,7 +16,7 @@ pub use facts::{Deliveries, Facts, Refusals};
 pub use figures::ended_without_answer;
 pub use fix::Fix;
 pub use kind::Kind;
-pub(crate) use spread::Spread;
+pub use spread::Spread;
 pub use spread::{Impacts, Sample, Totals};
 pub(crate) use text::{Line, table};
 pub use why::{Activity, Claim, HostState, Link, LinkKind, Why};
@@ -178,7 +178,7 @@ impl Impact {
         impact
     }
 
-    pub(crate) fn has_measured(&self, kind: Kind) -> bool {
+    pub fn has_measured(&self, kind: Kind) -> bool {
         use Kind::*;
         let is_newer =
             kind.is_gauge() || matches!(kind, DeletedEarly | FailedSends | UnknownSends | NeverSent | BlockedReaders);

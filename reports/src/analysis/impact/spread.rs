@@ -25,7 +25,7 @@ impl Totals {
         kinds.into_iter().filter_map(|kind| self.get(kind)).fold(0, u64::saturating_add)
     }
 
-    pub(crate) fn get(&self, kind: Kind) -> Option<u64> {
+    pub fn get(&self, kind: Kind) -> Option<u64> {
         self.0.iter().find(|(other, ..)| *other == kind).map(|(_, amount, _)| *amount)
     }
 }
@@ -42,26 +42,26 @@ pub struct Sample {
 
 /// One kind in all runs that measured it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Spread {
+pub struct Spread {
     /// The number of runs for each amount.
-    pub(crate) runs: LeanMap<u64, u64>,
+    pub runs: LeanMap<u64, u64>,
     /// The first of the worst runs, and what it says.
-    pub(crate) sample: Sample,
-    pub(crate) text: String,
+    pub sample: Sample,
+    pub text: String,
 }
 
 impl Spread {
-    pub(crate) fn worst(&self) -> u64 {
+    pub fn worst(&self) -> u64 {
         self.runs.last_key_value().map_or(0, |(amount, _)| *amount)
     }
 
     /// The number of runs with at least this amount.
-    pub(crate) fn runs_from(&self, amount: u64) -> u64 {
+    pub fn runs_from(&self, amount: u64) -> u64 {
         self.runs.range(amount..).map(|(_, runs)| runs).sum()
     }
 
     /// Of two in the middle, the worse one.
-    pub(crate) fn median(&self) -> u64 {
+    pub fn median(&self) -> u64 {
         let (mut seen, half) = (0, self.runs_from(0) / 2);
         let mut all = self.runs.iter();
         all.find(|(_, runs)| {
@@ -75,7 +75,7 @@ impl Spread {
 /// The order in which runs are added does not matter.
 #[derive(Clone, Debug, Default)]
 pub struct Impacts {
-    pub(crate) kinds: LeanMap<Kind, Spread>,
+    pub kinds: LeanMap<Kind, Spread>,
     /// The limits of `[expect] at-most`, if these are the runs of one scenario.
     limits: LeanMap<Kind, u64>,
     /// The files of [`Impacts::worst_run`].
@@ -102,7 +102,7 @@ impl Impacts {
     }
 
     /// The largest percentage of a limit that a run has used. `None` without limits.
-    pub(crate) fn use_of_limits(&self) -> Option<u64> {
+    pub fn use_of_limits(&self) -> Option<u64> {
         let used = |(kind, limit): (&Kind, &u64)| {
             self.kinds.get(kind).map_or(0, Spread::worst).saturating_mul(100) / limit.max(&1)
         };
@@ -120,7 +120,7 @@ impl Impacts {
     }
 
     /// The kinds that some run had, the worst first.
-    pub(crate) fn suffered(&self) -> impl Iterator<Item = (Kind, &Spread)> {
+    pub fn suffered(&self) -> impl Iterator<Item = (Kind, &Spread)> {
         self.kinds.iter().filter(|(_, spread)| spread.worst() > 0).map(|(kind, spread)| (*kind, spread))
     }
 
@@ -137,12 +137,12 @@ impl Impacts {
     }
 
     /// An ordinary latency or lag has no text.
-    pub(crate) fn worst_kind(&self) -> Option<&Spread> {
+    pub fn worst_kind(&self) -> Option<&Spread> {
         self.suffered().find(|(kind, spread)| !kind.is_gauge() || !spread.text.is_empty()).map(|(_, spread)| spread)
     }
 
     /// The heads, and a row for lost records, for each kind that some run had, and for each kind with a limit.
-    pub(crate) fn table(&self, title: &str, names_scenarios: bool) -> Vec<Vec<String>> {
+    pub fn table(&self, title: &str, names_scenarios: bool) -> Vec<Vec<String>> {
         let has_limits = !self.limits.is_empty();
         let is_shown =
             |kind: &Kind, spread: &Spread| *kind == Kind::Lost || spread.worst() > 0 || self.limits.contains_key(kind);

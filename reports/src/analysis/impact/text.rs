@@ -9,8 +9,8 @@ const SENTENCES: usize = 3;
 const ROWS: usize = 12;
 
 /// An entry in words.
-pub(crate) struct Line<'a> {
-    pub(crate) entry: &'a Entry,
+pub struct Line<'a> {
+    pub entry: &'a Entry,
     /// The causes of the entry and their fixes; can be empty.
     pub(crate) why: String,
 }
@@ -58,7 +58,7 @@ impl Impact {
         self.entries.iter().filter(|entry| verbose || !entry.is_implied).chain(ordinary).collect()
     }
 
-    pub(crate) fn lines(&self, verbose: bool) -> Vec<Line<'_>> {
+    pub fn lines(&self, verbose: bool) -> Vec<Line<'_>> {
         let (mut lines, mut said) = (Vec::new(), Vec::new());
         for same in self.shown(verbose).chunk_by(|a, b| a.kind == b.kind) {
             let most = if verbose {

@@ -43,7 +43,7 @@ pub(crate) fn ending(fault: &FaultLine, run: &RunRecord) -> Option<String> {
 
 /// The fault as a sentence without a period: `broker-1 crashes`.
 #[must_use]
-pub(crate) fn phrase(fault: &FaultLine, run: &RunRecord) -> String {
+pub fn phrase(fault: &FaultLine, run: &RunRecord) -> String {
     let phrase = without_point(fault, run);
     match &fault.hit.point {
         // These phrases quote the whole target.

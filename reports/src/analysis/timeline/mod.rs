@@ -35,6 +35,12 @@ use std::time::Duration;
 /// The number of events in a timeline that is not verbose.
 pub(crate) const SHORT_TIMELINE: usize = 8;
 
+/// Every line of a run's timeline.
+#[must_use]
+pub fn whole_timeline(report: &RunReport) -> Vec<String> {
+    timeline(report, usize::MAX)
+}
+
 /// So many faults come before all that follows from them.
 const MAIN_FAULTS: usize = 3;
 

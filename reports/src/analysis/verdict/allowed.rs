@@ -32,10 +32,10 @@ pub(crate) enum Harm {
 }
 
 /// All findings that are allowed for one reason.
-pub(crate) struct Allowance<'a> {
-    pub(crate) reason: &'a str,
+pub struct Allowance<'a> {
+    pub reason: &'a str,
     /// The number of findings by check.
-    pub(crate) findings: LeanMap<&'a str, u64>,
+    pub findings: LeanMap<&'a str, u64>,
 }
 
 /// The allowed findings of these checks, the worst first.
@@ -52,7 +52,7 @@ pub(crate) fn allowances(checks: &[CheckLine]) -> Vec<Allowance<'_>> {
 }
 
 /// Kafka's rule, and what prevents it in general. Empty for an unknown reason.
-pub(crate) fn rule(reason: &str) -> String {
+pub fn rule(reason: &str) -> String {
     Reason::find(reason).map_or(String::new(), |reason| match reason.prevention() {
         // An operator or a wrong clock can also delete records.
         Some(_) if reason == Reason::Trimmed => reason.rule().to_owned(),
@@ -113,7 +113,7 @@ impl Allowance<'_> {
     }
 
     /// `Allowed (unclean-election): 19 acknowledged records lost; a consumer skipped a record (2 times).`
-    pub(crate) fn summary(&self) -> String {
+    pub fn summary(&self) -> String {
         let what = match self.harm() {
             Harm::Damage => self.damage(),
             Harm::Stale => {

@@ -67,7 +67,7 @@ pub fn subjects_of_checks() -> impl Iterator<Item = (&'static str, Vec<&'static 
 }
 
 /// A subject stands for its checks if most of them are `off`. Any other check has its own name.
-pub(crate) fn names<'a>(mut off: Vec<&'a str>, has_topic: &dyn Fn(&str) -> bool) -> Vec<&'a str> {
+pub fn names<'a>(mut off: Vec<&'a str>, has_topic: &dyn Fn(&str) -> bool) -> Vec<&'a str> {
     let mut names = Vec::new();
     for Subject { name, topics, checks } in subjects() {
         let checks: Vec<&str> = checks.split(' ').collect();

@@ -36,17 +36,18 @@ impl NoteKind {
 }
 
 impl Note {
-    pub(crate) fn is_detail(&self) -> bool {
+    pub fn is_detail(&self) -> bool {
         self.kind == NoteKind::Detail
     }
 
-    pub(crate) fn line(&self) -> String {
+    pub fn line(&self) -> String {
         format!("Note: {}", self.text)
     }
 }
 
 /// The lines for a terminal. `rest` is the flag that shows them all, or `None` to show them all here.
-pub(crate) fn text(all: &[Note], rest: Option<&str>, indent: usize) -> String {
+#[must_use]
+pub fn notes_text(all: &[Note], rest: Option<&str>, indent: usize) -> String {
     let prominent = all.iter().filter(|note| !note.is_detail()).count();
     let shown = if rest.is_some() { prominent.min(SHOWN) } else { all.len() };
     let mut lines: Vec<String> = all[..shown].iter().map(Note::line).collect();

@@ -4,7 +4,7 @@ use crate::render::html::inline_code::code_and_prose;
 use maud::{Markup, PreEscaped, Render, html};
 
 /// Replaces each `{{name}}` in the fixed frame of a page. The inserted parts are not searched.
-pub(crate) fn fill(frame: &'static str, parts: &[(&str, &dyn Render)]) -> String {
+pub fn fill(frame: &'static str, parts: &[(&str, &dyn Render)]) -> String {
     let mut page = String::new();
     for (index, piece) in frame.split("{{").enumerate() {
         match piece.split_once("}}") {

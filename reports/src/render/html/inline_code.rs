@@ -3,7 +3,7 @@
 use maud::{Markup, Render, html};
 
 /// Text in which pairs of backticks mark code.
-pub(crate) fn with_code(text: &str) -> Markup {
+pub fn with_code(text: &str) -> Markup {
     code_and_prose(text, |prose| prose.render())
 }
 

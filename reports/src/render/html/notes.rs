@@ -6,7 +6,7 @@ use super::inline_code::with_code;
 use crate::analysis::verdict::notes::{Note, SHOWN};
 use crate::text::counted;
 
-pub(crate) fn section(all: &[Note]) -> Markup {
+pub fn section(all: &[Note]) -> Markup {
     let prominent = all.iter().take(SHOWN).take_while(|note| !note.is_detail()).count();
     let (shown, rest) = all.split_at(prominent);
     let noun = if shown.is_empty() { "note" } else { "more note" };

@@ -4,7 +4,7 @@ use crate::analysis::Replay;
 use maud::{Markup, html};
 
 /// `folder` is the path of the run's folder, relative to the page.
-pub(crate) fn command(Replay { before, after, needs_project }: &Replay, folder: &str) -> Markup {
+pub fn command(Replay { before, after, needs_project }: &Replay, folder: &str) -> Markup {
     html! {
         .command { pre { (before) " " (path(folder)) (after) } }
         p.soft {
@@ -17,6 +17,6 @@ pub(crate) fn command(Replay { before, after, needs_project }: &Replay, folder: 
 }
 
 /// The place for the path of a folder in a command.
-pub(crate) fn path(folder: &str) -> Markup {
+pub fn path(folder: &str) -> Markup {
     html! { span data-folder=(folder) { "FOLDER" } }
 }

@@ -53,7 +53,7 @@ const REPORT: &[&str] = &[
     include_str!("assets/main.js"),
 ];
 
-pub(crate) fn style() -> Markup {
+pub fn style() -> Markup {
     joined(&[
         include_str!("assets/style.css"),
         include_str!("assets/picture/cluster.css"),
@@ -65,7 +65,7 @@ pub(super) fn of_report() -> Markup {
     with_pictures(REPORT)
 }
 
-pub(crate) fn of_campaign() -> Markup {
+pub fn of_campaign() -> Markup {
     joined(&[include_str!("assets/dom.js"), COMMANDS, "completeCommands();"])
 }
 

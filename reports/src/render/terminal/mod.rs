@@ -16,7 +16,6 @@ use crate::analysis::verdict::checked;
 use crate::analysis::verdict::checked::Checked;
 use crate::analysis::verdict::coverage;
 use crate::analysis::verdict::not_judged;
-use crate::analysis::verdict::notes;
 use crate::analysis::verdict::notes::notes_text;
 use crate::analysis::{Standing, tally};
 use crate::model::FaultLine;
@@ -77,7 +76,7 @@ fn all_figures(report: &RunReport, impact: &Impact, paint: &Paint) -> String {
     for line in report.unchecked_results().into_iter().chain(coverage::sentence(report)) {
         let _ = writeln!(text, "{}", paint.warn(&wrapped(&printable_line(&line), 2)));
     }
-    text += &notes::text(&report.notes.listed, None, 2);
+    text += &notes_text(&report.notes.listed, None, 2);
     for line in report.notes.application.iter().chain(&groups::lines(&run.clients.groups, true)) {
         let _ = writeln!(text, "{}", wrapped(&printable_line(line), 2));
     }

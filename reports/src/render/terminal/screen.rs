@@ -5,7 +5,7 @@ use crate::analysis::RunReport;
 use crate::analysis::failure;
 use crate::analysis::impact::Impact;
 use crate::analysis::summary::{Row, Summary};
-use crate::analysis::verdict::notes;
+use crate::analysis::verdict::notes::notes_text;
 use crate::text;
 use crate::text::printable::printable_line;
 use crate::text::{labeled, seconds, wrapped};
@@ -52,7 +52,7 @@ impl<'a> Screen<'a> {
         let mut text = self.summary.failed_checks().map(|(label, text)| self.row(label, &text)).unwrap_or_default();
         text.extend(report.notes.application.iter().map(|line| paragraph(line)));
         text.extend(self.summary.warnings().iter().map(|line| paint.warn(&wrapped(&printable_line(line), 2)) + "\n"));
-        text + &notes::text(&report.notes.listed, Some("-v"), 2)
+        text + &notes_text(&report.notes.listed, Some("-v"), 2)
     }
 
     pub(super) fn timeline(&self) -> String {

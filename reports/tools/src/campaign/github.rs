@@ -1,9 +1,9 @@
 //! A campaign for GitHub Actions.
 
 use super::{CampaignReport, FailureReport, LINES, impact, notes, result};
-use crate::analysis::verdict::notes::Note;
-use crate::text::counted;
-use crate::text::printable;
+use reports::Note;
+use reports::text::counted;
+use reports::text::printable;
 use std::fmt::Write;
 
 /// The most annotations that one campaign adds to a pull request.

@@ -1,9 +1,9 @@
 //! What the runs of a campaign did to the user's data: alone, or side by side for the values of `--compare`.
 
 use super::CampaignReport;
-use crate::analysis::impact::{Impacts, Kind, Sample, Spread};
-use crate::text::{columns, counted, wrapped};
 use maud::{Markup, html};
+use reports::impact::{Impacts, Kind, Sample, Spread};
+use reports::text::{columns, counted, wrapped};
 use std::cmp::Reverse;
 use std::fmt::Write;
 

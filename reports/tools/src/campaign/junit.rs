@@ -1,10 +1,10 @@
 //! A campaign as JUnit's XML.
 
 use super::{CampaignReport, FailureReport, Guarantee};
-use crate::analysis::verdict::allowed::{Allowance, rule};
-use crate::text::{columns, counted, number};
 use broker_types::lean::LeanMap;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use reports::text::{columns, counted, number};
+use reports::{Allowance, rule};
 use std::time::Duration;
 
 /// One guarantee of a scenario, as a test case.

@@ -9,13 +9,13 @@ mod reach;
 mod tests;
 mod text;
 
-pub use crate::analysis::campaign::{FaultRuns, NotJudged, faults_in_words, known_bugs};
 pub use github::{github_annotations, github_summary};
 pub use junit::junit;
+pub use page::campaign_page;
 pub(crate) use text::ending;
 pub use text::text;
 
-use crate::analysis::campaign::{CampaignReport, FailureReport, Guarantee, NAMED, Reach, notes, result};
+use reports::campaign::{CampaignReport, FailureReport, Guarantee, NAMED, Reach, notes, result};
 
 /// The notes of a summary take fewer lines than this.
 const LINES: usize = 30;

@@ -1,16 +1,15 @@
 //! A campaign as one HTML file. Its only script completes the commands.
 
-use crate::analysis::campaign;
-use crate::analysis::campaign::kinds::Standing;
-use crate::analysis::campaign::{CampaignReport, FailureReport, ScenarioRuns, notes};
-use crate::analysis::verdict::requirements;
-use crate::render::html::fill;
-use crate::render::html::inline_code::with_code;
-use crate::render::html::{replay, scripts};
-use crate::text::{counted, number};
 use broker_types::Mark;
 use checker::{CHECKS, CheckInfo};
 use maud::{Markup, html};
+use reports::campaign;
+use reports::campaign::kinds::Standing;
+use reports::campaign::{CampaignReport, FailureReport, ScenarioRuns, notes};
+use reports::html::fill;
+use reports::html::inline_code::with_code;
+use reports::html::{replay, scripts};
+use reports::text::{counted, number};
 use std::time::Duration;
 
 const TEMPLATE: &str = include_str!("campaign.html");
@@ -20,7 +19,7 @@ const OPEN_SCENARIOS: usize = 12;
 /// Renders the page. Folders of runs are linked as neighbors of the page.
 #[must_use]
 pub fn campaign_page(title: &str, report: &CampaignReport) -> String {
-    page(title, requirements::verdict_word(report.exit_code()), None, report)
+    page(title, reports::verdict_word(report.exit_code()), None, report)
 }
 
 /// The same with the HTML `parts` below the title.
@@ -58,7 +57,7 @@ pub(crate) fn page(title: &str, verdict: &str, parts: Option<Markup>, report: &C
                 &html! {
                     (paragraphs("inconclusive", &[report.gaps.clone(), report.unchecked()].concat()))
                     (paragraphs("note", &report.remarks))
-                    (crate::render::html::notes::section(&report.notes))
+                    (reports::html::notes::section(&report.notes))
                 },
             ),
             ("failures", &failures(report)),
@@ -247,7 +246,7 @@ mod tests {
 
     #[test]
     fn each_row_has_its_plot_and_leads_to_its_worst_run() {
-        use crate::analysis::impact::{Entry, Impact, Kind, Sample};
+        use reports::impact::{Entry, Impact, Kind, Sample};
 
         let mut report = CampaignReport::default();
         for (k, kind) in [(1, Kind::Lost), (2, Kind::WrittenTwice)] {
@@ -275,7 +274,7 @@ mod tests {
             seed: "07".to_owned(),
             events: 1,
             smallest: None,
-            replay: Some(crate::Replay {
+            replay: Some(reports::Replay {
                 before: "trial replay".to_owned(),
                 after: " -- <b>".to_owned(),
                 needs_project: true,

@@ -1,8 +1,8 @@
 //! The reach of a campaign on its page.
 
 use super::Reach;
-use crate::text::{counted, number};
 use maud::{Markup, html};
+use reports::text::{counted, number};
 
 const WIDTH: u64 = 420;
 const HEIGHT: u64 = 220;

@@ -1,6 +1,6 @@
 use super::*;
-use crate::analysis::campaign::*;
 use checker::RequirementKind;
+use reports::campaign::*;
 
 fn failure(number: usize, count: u64) -> FailureReport {
     FailureReport {

@@ -1,11 +1,10 @@
 //! A campaign for a terminal. People read the end of a CI log, so the details come first, and the verdict and its failures last.
 
 use super::{CampaignReport, FailureReport, LINES, NAMED, impact, notes, result};
-use crate::analysis::campaign::kinds;
-use crate::analysis::verdict;
-use crate::text::printable::printable_line;
-use crate::text::{counted, labeled, wrapped};
 use checker::exit;
+use reports::campaign::kinds;
+use reports::text::printable::printable_line;
+use reports::text::{counted, labeled, wrapped};
 use std::fmt::Write;
 
 /// At most this many failures are described; the others only have a name.
@@ -39,7 +38,7 @@ fn details(report: &CampaignReport) -> String {
         }
         let _ = writeln!(text, "{note}");
     }
-    text += &verdict::notes::text(&report.notes, Some("--format json"), 0);
+    text += &reports::notes_text(&report.notes, Some("--format json"), 0);
     text + &kinds::text(&report.kinds)
 }
 

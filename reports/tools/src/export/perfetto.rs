@@ -3,14 +3,13 @@
 //! Each node has a track with its processes, and below it one for each partition that it has led. Faults and slow requests are slices,
 //! too. The logs are counters.
 
-use crate::analysis::RunReport;
-use crate::analysis::timeline::faults::phrase;
-use crate::model::RunRecord;
 use broker_types::lean::LeanMap;
 use broker_types::observation::{BecameLeader, HighWatermark, ReplicaRole};
 use broker_types::{NodeId, Observation, TopicIdPartition};
 use checker::{OpKind, Outcome};
 use prost::Message;
+use reports::RunRecord;
+use reports::RunReport;
 use std::time::Duration;
 
 /// Faster requests are only part of the counters.
@@ -40,7 +39,7 @@ fn faults(writer: &mut Writer, run: &RunRecord, end: Duration) {
     for fault in &run.faults {
         // Faults overlap, and the slices of one track must not.
         let track = writer.track(fault.kind.word(), Some(parent), false);
-        writer.slice(fault.from, fault.to.unwrap_or(end), track, &phrase(fault, run));
+        writer.slice(fault.from, fault.to.unwrap_or(end), track, &reports::fault_phrase(fault, run));
     }
 }
 

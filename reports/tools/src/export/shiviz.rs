@@ -3,12 +3,12 @@
 //! A clock moves from one host to another with records and decisions: a producer's record is appended by a leader and copied by
 //! followers, and a leader follows a decision of the controller.
 
-use crate::model::RunRecord;
-use crate::text::moment;
 use broker_types::lean::LeanMap;
 use broker_types::observation::{Appended, PartitionChanged, ReplicaRole};
 use broker_types::{LeaderEpoch, Observation, Offset, TopicIdPartition};
 use checker::{OpKind, Outcome};
+use reports::RunRecord;
+use reports::text::moment;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
@@ -120,8 +120,8 @@ fn sent_at(kind: &OpKind) -> Option<Offset> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Observed;
     use broker_types::{NodeId, TopicId, Uuid};
+    use reports::Observed;
 
     #[test]
     fn a_follower_knows_what_the_leader_knew_when_it_wrote_the_record() {

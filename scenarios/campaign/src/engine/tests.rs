@@ -126,7 +126,7 @@ fn a_swarm_passes_with_under_five_percent_of_inconclusive_runs() {
     assert_eq!(campaign_json(&plan(20, (0, 1)), &summary)["swarm"]["inconclusive_share"], 0.05);
     summary.add(&pass);
     assert_eq!(summary.exit_code(), 0);
-    let text = reports::campaign::text(&summary.report(&BTreeMap::new(), false));
+    let text = reports_tools::campaign::text(&summary.report(&BTreeMap::new(), false));
     assert!(text.contains(&stuck.reproduce) && text.contains("1 of 21 runs (4.8 %)"), "{text}");
     let mut hang = pass;
     hang.fail("hang", String::new());
@@ -147,7 +147,7 @@ fn a_swarm_is_inconclusive_if_over_one_percent_of_its_runs_use_up_their_budget()
 
     summary.add(&pass);
     assert_eq!(summary.exit_code(), 0);
-    let text = reports::campaign::text(&summary.report(&BTreeMap::new(), false));
+    let text = reports_tools::campaign::text(&summary.report(&BTreeMap::new(), false));
     assert!(text.contains("ran out in 1 of 100 runs"), "{text}");
 }
 

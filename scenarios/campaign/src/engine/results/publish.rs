@@ -6,8 +6,9 @@ use crate::plan::{Identity, Kind};
 use crate::record::{Done, Ending};
 use checker::{RequirementKind, Requirements};
 use reports::text::{counted, list};
-use reports::verify::Verification;
-use reports::{CampaignReport, RunReport, campaign, experiments};
+use reports::{CampaignReport, RunReport, experiments};
+use reports_tools::campaign;
+use reports_tools::verify::Verification;
 use scenarios_program::{Error, Result, secrets};
 use serde_json::Value;
 use std::io::Write;
@@ -31,7 +32,7 @@ impl Results {
                 (printed, page.map(|_| verification.page()), verification.campaign.requirements())
             }
             None => {
-                let html = page.map(|_| reports::campaign_page(&title(&self.plan), &report));
+                let html = page.map(|_| campaign::campaign_page(&title(&self.plan), &report));
                 (self.print(&report, output.format), html, report.requirements())
             }
         };

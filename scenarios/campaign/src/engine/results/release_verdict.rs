@@ -9,8 +9,8 @@ use checker::RequirementKind::{Coverage, Determinism, Guarantee, Runs};
 use reports::campaign::known_bugs::KnownBugRuns;
 use reports::changes::Changes;
 use reports::text::counted;
-use reports::verify::{PartReport, Scope, Verification};
 use reports::{CampaignReport, verdict_word};
+use reports_tools::verify::{PartReport, Scope, Verification};
 use std::collections::BTreeMap;
 
 /// The sum of the runs of each part.

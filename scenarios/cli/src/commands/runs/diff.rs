@@ -4,7 +4,7 @@ use crate::arguments::{Common, Format, TimelineLimit};
 use crate::inputs::run_folder::{SCENARIO, folder_of, read_text};
 use crate::inputs::stored_report;
 use clap::Args;
-use reports::diff::{Side, diff as compare, diff_json};
+use reports_tools::diff::{Side, diff as compare, diff_json};
 use scenarios_program::{Error, Result};
 use std::path::PathBuf;
 

@@ -5,7 +5,7 @@ use crate::arguments::{Common, Format, TimelineLimit};
 use crate::inputs::run_folder::{Recorded, folder_of};
 use crate::inputs::stored_report;
 use clap::{Args, ValueEnum};
-use reports::export;
+use reports_tools::export;
 use scenarios_program::shell::quote_path;
 use scenarios_program::{Error, Result};
 use std::path::PathBuf;
