@@ -1,9 +1,5 @@
 //! Measures the speed of the simulation with fixed seeds.
 
-use crate::cluster::{Cluster, Shared, bootstrap};
-use crate::history::{Recorder, Sending, digest, value_bytes};
-use crate::phases::Options;
-use crate::workloads::{Scene, simulated_clock};
 use broker_client::{
     Acks, Client, NewTopic, Producer, ProducerConfig, Record, TransactionalConfig, TransactionalProducer,
 };
@@ -12,6 +8,11 @@ use broker_types::{TopicId, TopicIdPartition, TopicName};
 use bytes::Bytes;
 use checker::{Context, Outcome, WhiteBox};
 use scenarios_file::{Scenario, Topic};
+use scenarios_runner::clock::real_time;
+use scenarios_runner::cluster::{Cluster, Shared, bootstrap};
+use scenarios_runner::history::{Recorder, Sending, digest, value_bytes};
+use scenarios_runner::phases::Options;
+use scenarios_runner::workloads::{Scene, simulated_clock};
 use sim::meter::Meter;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use std::time::Duration;
 
 /// The results of one measurement.
 #[derive(Clone, Debug, Default)]
-pub struct Figures {
+pub(crate) struct Figures {
     /// Produce requests with acks=all, replication factor 3 and one record of 100 bytes, per CPU-second.
     pub produces_per_cpu_second: f64,
     /// Transactions of ten records in three partitions, per CPU-second.
@@ -35,12 +36,6 @@ pub struct Figures {
     pub peak_rss_bytes: u64,
     /// The share of each layer in the CPU time of the produce requests.
     pub layers: BTreeMap<&'static str, f64>,
-}
-
-/// Real time, from a system call that the simulation does not intercept.
-pub fn real_time() -> Duration {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
-    Duration::new(u64::try_from(now.tv_sec).unwrap_or(0), u32::try_from(now.tv_nsec).unwrap_or(0))
 }
 
 /// The layer of a task or another measured label.
@@ -86,7 +81,7 @@ fn peak_rss() -> u64 {
 }
 
 #[must_use]
-pub fn measure() -> Figures {
+pub(crate) fn measure() -> Figures {
     let (produces, busy_cpu) = busy(42, Duration::from_secs(20), None);
     let (committed, committing_cpu) = transactions(42, Duration::from_secs(20));
     let start = cpu();
@@ -121,8 +116,7 @@ fn cluster_of_three() -> Scenario {
 
 /// Eight producers on three partitions, each with one request in flight and no pauses. Returns the number of acknowledged records
 /// and the CPU time.
-#[must_use]
-pub(crate) fn busy(seed: u64, duration: Duration, meter: Option<Meter>) -> (u64, Duration) {
+fn busy(seed: u64, duration: Duration, meter: Option<Meter>) -> (u64, Duration) {
     let start = cpu();
     let (produces, _) = saturated(seed, duration, meter, 0, |client| Box::pin(client.produce()));
     (produces, cpu() - start)
@@ -136,13 +130,13 @@ fn transactions(seed: u64, duration: Duration) -> (u64, Duration) {
 }
 
 /// The rate of [`busy`] beside idle partitions, divided by its rate without them.
-pub struct Share {
+pub(crate) struct Share {
     pub per_cpu_second: f64,
     pub per_simulated_second: f64,
 }
 
 /// The creation of the partitions does not count.
-pub fn beside_idle_partitions(count: u16) -> Share {
+pub(crate) fn beside_idle_partitions(count: u16) -> Share {
     let run = |idle| saturated(42, Duration::from_secs(20), None, idle, |client| Box::pin(client.produce()));
     let ((alone, alone_cpu), (beside, beside_cpu)) = (run(0), run(count));
     assert!(alone > 0 && beside > 0, "a run failed: {alone} requests alone, {beside} beside {count} partitions");
@@ -206,7 +200,7 @@ fn saturated(
             shared: shared.clone(),
             stop,
             bootstrap: bootstrap(&scenario),
-            connector: crate::cluster::config::security::connector(&scenario),
+            connector: scenarios_runner::cluster::config::security::connector(&scenario),
         };
         let admin = world.add_node("admin", Arc::new(|_, _| Box::pin(std::future::pending())));
         world.start(admin);
@@ -337,6 +331,11 @@ produce = { topic = "orders", clients = 3, rate = "150/s" }
 duration = "60s"
 "#;
     let scenario = scenarios_file::parse("bench-60s", &format!("{text}{consumers}")).expect("a valid scenario");
-    let report = crate::phases::run_on_own_broker(&scenario, seed, &Options::default());
+    let report = scenarios_runner::phases::run_on_own_broker(
+        &scenario,
+        seed,
+        &Options::default(),
+        scenarios_requests::WORKLOADS,
+    );
     assert_eq!(report.verdict, checker::Verdict::Pass, "{:?}", report.reasons);
 }

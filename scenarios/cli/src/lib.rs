@@ -5,10 +5,12 @@
 extern crate scenarios_program;
 
 mod arguments;
+mod bench;
 mod commands;
 mod error;
 mod inputs;
 mod lessons;
+pub mod torture;
 
 pub use commands::Cli;
 

@@ -42,7 +42,7 @@ pub(crate) fn read(text: &str, is_users: bool) -> Result<Scenario, String> {
 pub(crate) fn run(scenario: &Scenario, seed: u64) -> RunReport {
     let mut bounded = scenario.clone();
     bounded.run.max_work = Some(scenario.run.max_work.unwrap_or(MAX_WORK).min(MAX_WORK));
-    let mut report = run_on_own_broker(&bounded, seed, &Options::default());
+    let mut report = run_on_own_broker(&bounded, seed, &Options::default(), scenarios_requests::WORKLOADS);
 
     if scenario.run.overtime {
         let text = "The playground does not extend deadlines; `trial run` does.";

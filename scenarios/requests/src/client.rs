@@ -1,6 +1,5 @@
 //! A client that sends single requests to brokers of its choice, and passes the answers to the judge.
 
-use super::Scene;
 use broker_client::{Client, ClientConfig};
 use broker_env::SharedEnv;
 use broker_types::{MonoTime, NodeId, TopicId};
@@ -9,11 +8,10 @@ use checker::{Answer, Call, Received};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use scenarios_file::{Requests, Scenario};
+use scenarios_runner::workloads::{RequestWorkloads, Scene};
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
-
-pub(super) const CLIENT_ID: &str = "caller";
 
 /// How long a client waits for a response.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -63,7 +61,7 @@ impl Caller {
             retries: 0,
             request_timeout: TIMEOUT,
             default_api_timeout: TIMEOUT,
-            ..scene.client_config(CLIENT_ID)
+            ..scene.client_config(RequestWorkloads::CLIENT_ID)
         }
     }
 

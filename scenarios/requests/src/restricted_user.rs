@@ -1,7 +1,6 @@
 //! A user that is no super user, and its requests.
 
-use super::request_client::{Caller, ask};
-use crate::cluster::config::security::{ITERATIONS, PASSWORD, SALT, SCRAM};
+use crate::client::{Caller, ask};
 use broker_client::{Client, ClientConfig};
 use broker_core::authorizer::{ALLOW, LITERAL, Resource};
 use broker_security::{Connector, ScramKeys};
@@ -17,6 +16,7 @@ use broker_wire::messages::{
 };
 use broker_wire::{Request, Response};
 use bytes::Bytes;
+use scenarios_runner::cluster::config::security::{ITERATIONS, PASSWORD, SALT, SCRAM};
 use std::sync::LazyLock;
 
 /// The last version of Produce and Fetch with names of topics. Rights are checked before a name is looked up.

@@ -1,12 +1,8 @@
 //! Runs one scenario: the cluster, its faults, its workloads and the verdict.
 
-// Its macros for printing do not panic on a closed pipe.
-#[cfg_attr(unix, macro_use)]
-extern crate scenarios_program;
-
-#[cfg(unix)]
-pub mod bench;
 pub mod black_box;
+#[cfg(unix)]
+pub mod clock;
 pub mod cluster;
 pub mod declared;
 pub mod faults;
@@ -21,6 +17,4 @@ pub mod planted_bugs;
 mod rounds;
 mod scenario_size;
 pub mod time_limits;
-#[cfg(unix)]
-pub mod torture;
 pub mod workloads;

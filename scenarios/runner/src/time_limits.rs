@@ -9,7 +9,7 @@ pub(crate) const BOOT: Duration = Duration::from_secs(60);
 /// For processes that were about to end when the faults ended. A controlled shutdown waits up to 30 s for new leaders.
 pub(crate) const STOPPING: Duration = Duration::from_secs(60);
 /// For clients to finish their requests after the last fault: `delivery.timeout.ms` and a margin.
-pub(crate) const CLIENTS: Duration = Duration::from_secs(150);
+pub const CLIENTS: Duration = Duration::from_secs(150);
 /// The default of `request.timeout.ms`.
 const REQUEST: Duration = Duration::from_secs(30);
 /// How long the reader of a whole topic waits for more records. Open transactions may have to time out first.
@@ -190,7 +190,7 @@ pub(crate) fn has_slack(scenario: &Scenario, late: Duration) -> bool {
 }
 
 /// For a cluster that nothing disturbs. `None` if the network always does.
-pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
+pub fn pace(scenario: &Scenario) -> Option<Pace> {
     let (network, time) = (&scenario.network, |key, default| Duration::from_millis(millis(scenario, key, default)));
     let round = round(scenario);
     // The checks of a calm cluster object to a single session that ends, so they need a margin.

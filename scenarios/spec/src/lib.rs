@@ -152,7 +152,8 @@ impl RunSpec {
         let mut finished = match &self.clients {
             ClientSpec::Workloads => match &scenario.cluster.software {
                 Software::BuiltIn { .. } | Software::Apache(_) => {
-                    run_with(scenario, seed, options, software(), Arc::new(Workloads)).into()
+                    run_with(scenario, seed, options, software(), Arc::new(Workloads), scenarios_requests::WORKLOADS)
+                        .into()
                 }
                 Software::Described(system) => {
                     SystemNodes::new(system, machine.clone()).run_scenario(scenario, seed, options).into()
@@ -164,7 +165,7 @@ impl RunSpec {
             }
             ClientSpec::Recorded(recording) => {
                 let clients = ExternalClients::replay(Recording::clone(recording), until);
-                run_with(scenario, seed, options, software(), clients).into()
+                run_with(scenario, seed, options, software(), clients, scenarios_requests::WORKLOADS).into()
             }
         };
         finished.report.reproduce = self.command();

@@ -58,7 +58,14 @@ fn derived_facts_agree_with_what_our_broker_reports() {
         scenario.cluster.software = scenarios_file::Software::BuiltIn { derives_facts: true };
         let mut broker = OwnBroker::new(true);
         broker.unheard = |node| Arc::new(Notebook(node));
-        let (report, _) = run_with(&scenario, seed, &Options::default(), Arc::new(broker), Arc::new(Workloads));
+        let (report, _) = run_with(
+            &scenario,
+            seed,
+            &Options::default(),
+            Arc::new(broker),
+            Arc::new(Workloads),
+            scenarios_requests::WORKLOADS,
+        );
         assert_eq!(report.verdict, Verdict::Pass, "{name}: {:?} {:?}", report.reasons, report.violations);
         let derived = comparable(report.run.observed.into_iter().map(|one| (one.node, one.fact)));
         let reported = comparable(UNHEARD.lock().unwrap().drain(..));
@@ -81,7 +88,14 @@ fn facts_that_the_files_show_late_or_never_raise_no_false_alarm() {
         scenario.cluster.software = scenarios_file::Software::BuiltIn { derives_facts: true };
         for seed in 1..=seeds {
             let broker = Arc::new(OwnBroker::new(true));
-            let (report, _) = run_with(&scenario, seed, &Options::default(), broker, Arc::new(Workloads));
+            let (report, _) = run_with(
+                &scenario,
+                seed,
+                &Options::default(),
+                broker,
+                Arc::new(Workloads),
+                scenarios_requests::WORKLOADS,
+            );
             assert_eq!(report.verdict, Verdict::Pass, "{}, seed {seed}: {:?}", scenario.name, report.violations);
         }
     }

@@ -8,7 +8,12 @@ use std::collections::BTreeSet;
 fn both(name: &str, seed: u64) -> [RunReport; 2] {
     let scenario = scenarios_file::find(name).unwrap().scenario;
     [false, true].map(|from_wire| {
-        run_on_own_broker(&scenario, seed, &Options { from_wire, without_observations: true, ..Options::default() })
+        run_on_own_broker(
+            &scenario,
+            seed,
+            &Options { from_wire, without_observations: true, ..Options::default() },
+            scenarios_requests::WORKLOADS,
+        )
     })
 }
 

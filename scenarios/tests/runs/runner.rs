@@ -49,7 +49,7 @@ fn cut_off(limit: u64, more: &str, prepare: fn(&World)) -> RunReport {
     let scenario = scenarios_file::parse("test", &text).unwrap();
     let cut_off = Arc::new(CutOff { limit: Duration::from_secs(limit), prepare });
     let options = Options { observer: Some(cut_off.clone()), ..Options::default() };
-    run_with(&scenario, 1, &options, Arc::new(OwnBroker::new(false)), cut_off).0
+    run_with(&scenario, 1, &options, Arc::new(OwnBroker::new(false)), cut_off, scenarios_requests::WORKLOADS).0
 }
 
 fn failed(report: &RunReport) -> Vec<&str> {
@@ -127,7 +127,7 @@ fn a_node_runs_other_software_from_its_next_start() {
 fn a_crash_ends_the_request_for_a_producer_id() {
     let scenario = scenarios_file::find("crash-before-producer-id").unwrap().scenario;
     for seed in 1..=2 {
-        let report = run_on_own_broker(&scenario, seed, &Options::default());
+        let report = run_on_own_broker(&scenario, seed, &Options::default(), scenarios_requests::WORKLOADS);
         assert_eq!(report.exit_code(), 0, "{:?}", report.reasons);
     }
 }
@@ -139,8 +139,13 @@ fn a_run_without_observations_has_the_same_results() {
                 [[workload]]\nconsume = { topic = 't', group = 'g' }\n\
                 [run]\nduration = '2s'\n[expect]\nby = { 1s = 't-0.acked >= 1000' }";
     let scenario = scenarios_file::parse("test", text).unwrap();
-    let mut whole = run_on_own_broker(&scenario, 1, &Options::default());
-    let lean = run_on_own_broker(&scenario, 1, &Options { without_observations: true, ..Options::default() });
+    let mut whole = run_on_own_broker(&scenario, 1, &Options::default(), scenarios_requests::WORKLOADS);
+    let lean = run_on_own_broker(
+        &scenario,
+        1,
+        &Options { without_observations: true, ..Options::default() },
+        scenarios_requests::WORKLOADS,
+    );
     assert_eq!(reports::failure(&lean).unwrap(), reports::failure(&whole).unwrap());
     assert!(!std::mem::take(&mut whole.run.observed).is_empty());
     assert!(!std::mem::take(&mut whole.run.traffic).messages.is_empty());
@@ -161,7 +166,8 @@ fn the_timeline_has_real_messages_and_the_direction_of_a_cut_link() {
                 { at = "3s", isolate = { node = "leader(orders-0)", for = "1s" } }]
         run = { duration = "5s" }
     "#;
-    let timeline = run_on_own_broker(&scenario.parse().unwrap(), 1, &Options::default()).run;
+    let timeline =
+        run_on_own_broker(&scenario.parse().unwrap(), 1, &Options::default(), scenarios_requests::WORKLOADS).run;
     assert_eq!(timeline.faults[0].links, [(NodeId(1), NodeId(2))]);
     assert!(timeline.faults[1].links.contains(&(checker::Conditions::CLIENTS, timeline.faults[1].nodes[0])));
     let (hosts, messages) = (&timeline.traffic.hosts, &timeline.traffic.messages);

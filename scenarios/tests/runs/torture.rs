@@ -2,9 +2,9 @@
 
 use broker_security::ClientSettings;
 use checker::{CheckResult, CheckedHistory, Context, UNKNOWN_FAULTS, Verdict, WhiteBox};
+use scenarios_cli::torture::{Kind, Plan, Recording, run_in};
 use scenarios_file::Scenario;
 use scenarios_runner::cluster::{Cluster, Shared, bootstrap};
-use scenarios_runner::torture::{Kind, Plan, Recording, run_in};
 use sim::{HostId, NetworkTap, Sent, SimTime, TapVerdict, World};
 use std::sync::Arc;
 use std::time::Duration;

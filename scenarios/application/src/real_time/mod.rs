@@ -117,8 +117,16 @@ pub fn serve(
     let clients = ExternalClients::new(plan, Source::RealTime(to_loop, from_loop));
 
     std::thread::scope(|scope| {
-        let world =
-            scope.spawn(|| scenarios_runner::phases::run_with(scenario, seed, options, software, clients.clone()));
+        let world = scope.spawn(|| {
+            scenarios_runner::phases::run_with(
+                scenario,
+                seed,
+                options,
+                software,
+                clients.clone(),
+                scenarios_requests::WORKLOADS,
+            )
+        });
         let event_loop = event_loop::EventLoop::new(&service, &addresses, ready);
         let given_up =
             runtime.block_on(event_loop.run(listeners, Arc::new(authenticator), control, from_world, to_world));

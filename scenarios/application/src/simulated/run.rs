@@ -60,8 +60,14 @@ pub fn run(
         .guest_logs
         .as_ref()
         .and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG), &options.status.write_errors));
-    let (mut report, checkpoints) =
-        scenarios_runner::phases::run_with(scenario, seed, options, software, clients.clone());
+    let (mut report, checkpoints) = scenarios_runner::phases::run_with(
+        scenario,
+        seed,
+        options,
+        software,
+        clients.clone(),
+        scenarios_requests::WORKLOADS,
+    );
     let activity = std::mem::take(&mut *clients.activity());
 
     report.notes.met_work = Some(activity.profile.met(&report.run.faults));

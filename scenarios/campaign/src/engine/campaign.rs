@@ -12,7 +12,7 @@ use checker::{RequirementKind, Requirements};
 use reports::text::counted;
 use scenarios_host::machine::Dependency;
 use scenarios_program::{Error, Result};
-use scenarios_runner::bench::real_time;
+use scenarios_runner::clock::real_time;
 use scenarios_spec::ClientSpec;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -6,7 +6,7 @@ use crate::engine::Source;
 use crate::plan::seed_of;
 use crate::record::{Done, Ending, Record};
 use scenarios_application::Finished;
-use scenarios_runner::bench::real_time;
+use scenarios_runner::clock::real_time;
 use scenarios_runner::phases::Options;
 use scenarios_spec::{ClientSpec, RunSpec};
 use std::io;

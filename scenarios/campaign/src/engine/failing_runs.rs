@@ -5,7 +5,7 @@ use super::shard::Writer;
 use super::{Failure, Results, Source, interruption};
 use reports::CampaignReport;
 use scenarios_program::Error;
-use scenarios_runner::bench::real_time;
+use scenarios_runner::clock::real_time;
 use scenarios_spec::folder::PAGE;
 use std::cmp::Reverse;
 use std::path::Path;

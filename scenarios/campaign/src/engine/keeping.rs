@@ -4,7 +4,7 @@ use super::execution::{Job, Shrinking, shrink_in_worker};
 use super::{Failure, Output, interruption};
 use checker::Verdict;
 use scenarios_program::{Error, Result};
-use scenarios_runner::bench::real_time;
+use scenarios_runner::clock::real_time;
 use scenarios_runner::phases::Options;
 use scenarios_spec::RunSpec;
 use scenarios_spec::folder::HISTORY;

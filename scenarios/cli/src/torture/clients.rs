@@ -1,11 +1,11 @@
 //! What the clients do to the cluster.
 
-use crate::black_box::features::{BrokerFeatures, Feature};
 use clap::ValueEnum;
 use scenarios_file::{
     ConfigValue, Consume, GroupMembership, Isolation, ListAppend, Produce, Rate, Scenario, Topic, Transfer, Transform,
     Workload,
 };
+use scenarios_runner::black_box::features::{BrokerFeatures, Feature};
 
 /// The number of partitions of each topic, if the cluster lets a client choose it.
 const PARTITIONS: u32 = 6;

@@ -7,17 +7,17 @@ mod clients;
 
 pub use clients::Kind;
 
-use crate::black_box::features::Feature;
-use crate::black_box::{BlackBox, RESPONSE};
-use crate::cluster::Shared;
-use crate::history::Recorder;
-use crate::time_limits::CLIENTS;
-use crate::workloads::{self, Scene};
 use broker_env::{SharedEnv, TokioEnv, watch};
 use broker_security::{ClientSettings, Connector};
 use checker::{Context, History, SimTime, WhiteBox};
 use rand_core::Rng;
 use scenarios_file::{Scenario, Workload};
+use scenarios_runner::black_box::features::Feature;
+use scenarios_runner::black_box::{BlackBox, RESPONSE};
+use scenarios_runner::cluster::Shared;
+use scenarios_runner::history::Recorder;
+use scenarios_runner::time_limits::CLIENTS;
+use scenarios_runner::workloads::{self, Scene};
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
@@ -155,7 +155,7 @@ fn scenario(plan: &Plan, cluster: &mut BlackBox<'_>, prefix: &str) -> Result<Sce
 
 /// Returns the number of clients that are not members of a group.
 fn start_clients(env: &SharedEnv, scene: &Scene, scenario: &Scenario) -> usize {
-    let clients = workloads::clients(scenario, scene);
+    let clients = workloads::clients(scenario, scenarios_requests::WORKLOADS, scene);
     let others = clients.len() - scene.shared.members.len();
     for (name, main) in clients {
         let scene = Scene { recorder: scene.recorder.of_client(&name), ..scene.clone() };
@@ -179,7 +179,7 @@ async fn finish(cluster: &mut BlackBox<'_>, scene: &Scene, scenario: &Scenario, 
     if scene.recorder.counts().0 == 0 {
         *incomplete = Some("no record was acknowledged".to_owned());
     } else if incomplete.is_none() {
-        *incomplete = crate::phases::idle_workload(scenario, &scene.recorder);
+        *incomplete = scenarios_runner::phases::idle_workload(scenario, &scene.recorder);
     }
 }
 

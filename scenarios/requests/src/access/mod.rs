@@ -6,7 +6,7 @@
 mod quota;
 mod rights;
 
-use super::request_client::Caller;
+use crate::client::Caller;
 use broker_env::Task;
 use rights::Tenant;
 
@@ -23,7 +23,7 @@ pub(super) fn run(mut caller: Caller) -> Task {
                 None => tenants.extend(Tenant::new(caller).await),
                 Some(tenant) if kind == 0 => Tenant::new(caller).await.into_iter().for_each(|new| *tenant = new),
                 Some(_) if kind == 1 => quota::exceed(caller).await.unwrap_or_default(),
-                Some(_) if kind > 96 => super::admin_requests::draw_rights(caller).await.unwrap_or_default(),
+                Some(_) if kind > 96 => crate::admin_requests::draw_rights(caller).await.unwrap_or_default(),
                 Some(tenant) if kind < 8 => tenant.delete_acl(caller).await.unwrap_or_default(),
                 Some(tenant) => tenant.try_request(caller).await.unwrap_or_default(),
             }

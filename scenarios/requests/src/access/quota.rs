@@ -1,7 +1,7 @@
 //! A user that writes and reads a topic of its own as fast as it can, and ignores the throttle times.
 
-use crate::workloads::request_client::{Caller, ask};
-use crate::workloads::restricted_user::{Guest, create_acls, known_to_broker};
+use crate::client::{Caller, ask};
+use crate::restricted_user::{Guest, create_acls, known_to_broker};
 use broker_core::authorizer::ALL;
 use broker_core::quota::{Kind, USER};
 use broker_wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};

@@ -1,7 +1,7 @@
 //! Users that try to use the first topic of the scenario, with and without the right.
 
-use crate::workloads::request_client::{Caller, ask};
-use crate::workloads::restricted_user::{Guest, create_acls, known_to_broker, metadata_end};
+use crate::client::{Caller, ask};
+use crate::restricted_user::{Guest, create_acls, known_to_broker, metadata_end};
 use broker_core::authorizer::{ALL, DENY, Operation, PREFIXED};
 use broker_types::{ErrorCode, Offset};
 use broker_wire::messages::create_acls_request::AclCreation;

@@ -1,7 +1,7 @@
 //! Finds out from outside whether a broker has applied the committed metadata.
 
 use super::round::Round;
-use crate::workloads::request_client::ask;
+use crate::client::ask;
 use broker_types::ErrorCode;
 use broker_wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use broker_wire::messages::convert::text;

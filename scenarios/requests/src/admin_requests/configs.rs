@@ -2,7 +2,7 @@
 
 use super::round::{PARTITIONS, Round};
 use super::topics::MAX_BATCH_BYTES;
-use crate::workloads::request_client::{Caller, ask};
+use crate::client::{Caller, ask};
 use broker_types::ErrorCode as E;
 use broker_wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use broker_wire::messages::convert::{text, to_topic_name};
@@ -188,7 +188,9 @@ async fn absent_replica(round: &mut Round<'_>) -> Option<()> {
         return Some(());
     }
     let topic = AlterReplicaLogDirTopic::default().with_name(to_topic_name(&round.topic)).with_partitions(vec![1]);
-    let dir = AlterReplicaLogDir::default().with_path(text(&crate::node_names::log_dir(1))).with_topics(vec![topic]);
+    let dir = AlterReplicaLogDir::default()
+        .with_path(text(&scenarios_runner::node_names::log_dir(1)))
+        .with_topics(vec![topic]);
     let body = AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
     let result = ask!(round, AlterReplicaLogDirs, body).results.pop()?.partitions.pop()?;
     is_absent(round.caller).then_some(())?;

@@ -15,7 +15,7 @@ mod topics;
 mod transactions;
 mod unusual;
 
-use super::request_client::Caller;
+use crate::client::Caller;
 use broker_env::Task;
 use round::Round;
 

@@ -2,7 +2,7 @@
 
 use super::round::Round;
 use super::topics::MAX_BATCH_BYTES;
-use crate::workloads::request_client::ask;
+use crate::client::ask;
 use broker_types::{ErrorCode as E, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition};
 use broker_wire::messages::convert::{text, to_topic_name, to_uuid};
 use broker_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};

@@ -1,8 +1,7 @@
 //! The requests of one script, and the conditions under which their results are known.
 
 use super::results;
-use crate::cluster::properties;
-use crate::workloads::request_client::{Caller, ask};
+use crate::client::{Caller, ask};
 use broker_core::coordinator::partition_of;
 use broker_types::{
     CoordinatorKind, ErrorCode, GroupId, LeaderEpoch, Mark, MonoTime, NodeId, TopicId, TopicName, Uuid,
@@ -13,6 +12,7 @@ use broker_wire::messages::metadata_request::MetadataRequestTopic;
 use broker_wire::{Request, Response};
 use checker::Rule;
 use scenarios_file::Software;
+use scenarios_runner::cluster::properties;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -195,7 +195,9 @@ impl<'a> Round<'a> {
             (self.caller.env.mono() < self.deadline).then_some(())?;
         }
         // Files and messages show only that it has fetched them. It can apply them seconds later.
-        if !shared.behavior().reports_facts() && !shared.behavior().has(crate::observers::probes::Probe::Metadata) {
+        if !shared.behavior().reports_facts()
+            && !shared.behavior().has(scenarios_runner::observers::probes::Probe::Metadata)
+        {
             self.await_applied().await?;
         }
         Some(())

@@ -1,7 +1,7 @@
 //! CreateTopics, CreatePartitions and DeleteTopics.
 
 use super::round::{PARTITIONS, Round};
-use crate::workloads::request_client::{Caller, ask};
+use crate::client::{Caller, ask};
 use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode as E, NodeId, TopicName};
 use broker_wire::messages::convert::{from_error_code, from_uuid, text, to_topic_name, to_uuid};
@@ -128,7 +128,8 @@ async fn more_partitions(round: &mut Round<'_>) -> Option<()> {
         .results
         .pop()?;
         // The removal of a broker can change the replication factor. The creation counts as the first assignment.
-        let is_moved = |view: &crate::cluster::View| Some(view.partition(round.topic.as_str(), 0)?.reassigned > 1);
+        let is_moved =
+            |view: &scenarios_runner::cluster::View| Some(view.partition(round.topic.as_str(), 0)?.reassigned > 1);
         if round.caller.scene.shared.view(is_moved)?
             || error.is_none() && unfenced(round) < round.caller.scene.bootstrap.len().max(2)
         {

@@ -2,7 +2,7 @@
 
 use super::patterns;
 use super::round::{PARTITIONS, Round};
-use crate::workloads::request_client::ask;
+use crate::client::ask;
 use broker_types::{CoordinatorKind, ErrorCode as E, ProducerEpoch, ProducerId};
 use broker_wire::messages::convert::{text, to_producer_id};
 use broker_wire::messages::transactions::*;

@@ -1,6 +1,6 @@
 //! Queries that any broker answers.
 
-use crate::workloads::request_client::{Caller, ask};
+use crate::client::{Caller, ask};
 use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition, TopicName};
 use broker_wire::messages::convert::{from_broker_id, from_broker_ids, from_uuid, text, to_topic_name};
 use broker_wire::messages::describe_configs_request::DescribeConfigsResource;

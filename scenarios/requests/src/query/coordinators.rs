@@ -1,6 +1,6 @@
 //! Queries about the groups and transactions of the other workloads.
 
-use crate::workloads::request_client::{Caller, ask};
+use crate::client::{Caller, ask};
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{CoordinatorKind, ErrorCode, GroupId, TopicIdPartition, TopicPartition};
 use broker_wire::consumer_protocol::ConsumerProtocolAssignment;

@@ -1,6 +1,6 @@
 //! Queries to the replicas of a partition.
 
-use crate::workloads::request_client::{Caller, ask};
+use crate::client::{Caller, ask};
 use broker_types::lean::LeanMap;
 use broker_types::{LeaderEpoch, Offset, TopicIdPartition, TopicName};
 use broker_wire::messages::convert::{

@@ -5,7 +5,7 @@ mod cluster;
 mod coordinators;
 mod logs;
 
-use super::request_client::Caller;
+use crate::client::Caller;
 use broker_env::Task;
 
 pub(super) fn run(mut caller: Caller) -> Task {

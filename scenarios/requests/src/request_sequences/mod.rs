@@ -9,12 +9,12 @@ mod model;
 mod operations;
 mod steps;
 
-use super::Scene;
-use super::request_client::Caller;
+use crate::client::Caller;
 use broker_env::Task;
 use checker::{Answer, Call};
 use driver::{Driver, Ending};
 use operations::{Drawn, Generator};
+use scenarios_runner::workloads::Scene;
 use std::time::Duration;
 
 /// How long shrinking may go on after the end of the traffic.

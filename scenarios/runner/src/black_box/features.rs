@@ -5,7 +5,7 @@ use scenarios_file::{BrokerSystem, GroupProtocol, Workload};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Feature {
+pub enum Feature {
     TopicCreation,
     Idempotence,
     Groups,
@@ -63,7 +63,7 @@ impl Feature {
     }
 
     /// The features without which a workload cannot run. A producer can do without idempotence.
-    pub(crate) fn needed_by(workload: &Workload) -> Vec<Feature> {
+    pub fn needed_by(workload: &Workload) -> Vec<Feature> {
         let mut all = Vec::from_iter(match workload {
             Workload::Transform(_) => Some(Feature::OffsetsInTransactions),
             Workload::RequestSequences(_) => Some(Feature::RequestSequences),
@@ -92,7 +92,7 @@ impl Feature {
 }
 
 /// What one broker has reported in ApiVersions: the highest version of each API that our client has too.
-pub(crate) struct BrokerFeatures(pub(crate) BTreeMap<ApiKey, i16>);
+pub struct BrokerFeatures(pub(crate) BTreeMap<ApiKey, i16>);
 
 /// The guarantees that cannot be tested on a system, each with the reason.
 pub fn untested(system: &BrokerSystem) -> Vec<String> {
@@ -118,7 +118,7 @@ impl BrokerFeatures {
     }
 
     /// `None` if the broker has the feature. Otherwise, what cannot be tested and why.
-    pub(crate) fn lacks(&self, feature: Feature) -> Option<String> {
+    pub fn lacks(&self, feature: Feature) -> Option<String> {
         let mut apis = [&feature].into_iter().chain(feature.builds_on()).flat_map(|feature| feature.apis());
         let (api, lowest) = apis.find(|(api, lowest)| self.0.get(api) < Some(lowest))?;
         let version = if self.0.contains_key(api) { format!(" in version {lowest}") } else { String::new() };

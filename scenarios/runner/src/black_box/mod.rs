@@ -3,7 +3,7 @@
 //! They need no simulated world and no report of a node. `torture` runs them on real sockets, and a run with
 //! `--kafka FILE` in the simulation.
 
-pub(crate) mod features;
+pub mod features;
 mod recovery;
 mod refusals;
 
@@ -25,32 +25,32 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// For one response of a cluster that works.
-pub(crate) const RESPONSE: Duration = Duration::from_secs(15);
+pub const RESPONSE: Duration = Duration::from_secs(15);
 /// For a consumer of a partition that accepts writes. Its fetch, and then its request for metadata, can each wait for
 /// a dead broker until the request timeout of 30 s.
 const READ_DEADLINE: Duration = Duration::from_secs(60);
 const TICK: Duration = Duration::from_millis(100);
 
 /// Gets the name of the present phase about ten times per second. Returns whether the user wants to stop the clients.
-pub(crate) type Progress<'a> = &'a dyn Fn(&'static str) -> bool;
+pub type Progress<'a> = &'a dyn Fn(&'static str) -> bool;
 
-pub(crate) struct BlackBox<'a> {
+pub struct BlackBox<'a> {
     env: SharedEnv,
     scene: Scene,
     progress: Progress<'a>,
-    pub(crate) client: Client,
+    pub client: Client,
     /// Those that the first response has listed.
-    pub(crate) brokers: BTreeMap<NodeId, NodeAddress>,
-    pub(crate) features: BrokerFeatures,
+    pub brokers: BTreeMap<NodeId, NodeAddress>,
+    pub features: BrokerFeatures,
     /// The partitions of the topics that were created.
     partitions: Vec<(TopicPartition, TopicIdPartition)>,
-    pub(crate) context: Context,
+    pub context: Context,
 }
 
 impl<'a> BlackBox<'a> {
     /// # Errors
     /// Why the cluster has not described itself within `patience`.
-    pub(crate) async fn connect(
+    pub async fn connect(
         env: SharedEnv,
         scene: Scene,
         patience: Duration,
@@ -92,7 +92,7 @@ impl<'a> BlackBox<'a> {
     ///
     /// # Errors
     /// The topic that could not be created, and why.
-    pub(crate) async fn create_topics(&mut self, scenario: &Scenario, patience: Duration) -> Result<(), String> {
+    pub async fn create_topics(&mut self, scenario: &Scenario, patience: Duration) -> Result<(), String> {
         let deadline = self.env.mono() + patience;
         for topic in &scenario.topics {
             let name = TopicName::from(topic.name.as_str());
@@ -132,7 +132,7 @@ impl<'a> BlackBox<'a> {
     }
 
     /// Shows the progress until `is_over` returns true. Its argument is whether the user wants to stop.
-    pub(crate) async fn wait(&self, phase: &'static str, limit: Duration, is_over: impl Fn(bool) -> bool) {
+    pub async fn wait(&self, phase: &'static str, limit: Duration, is_over: impl Fn(bool) -> bool) {
         let deadline = self.env.mono() + limit;
         while self.env.mono() < deadline && !is_over((self.progress)(phase)) {
             self.env.sleep(TICK).await;
@@ -151,14 +151,14 @@ impl<'a> BlackBox<'a> {
     }
 
     /// Waits for `count` clients without a group, which were asked to stop.
-    pub(crate) async fn finish_clients(&mut self, scenario: &Scenario, count: usize) {
+    pub async fn finish_clients(&mut self, scenario: &Scenario, count: usize) {
         let shared = self.scene.shared.clone();
         let limit = time_limits::clients(scenario);
         self.finish("waiting for the last responses", limit, || shared.clients_done() as usize >= count).await;
     }
 
     /// Asks the members of groups to leave, and waits for them.
-    pub(crate) async fn finish_members(&mut self, scenario: &Scenario) {
+    pub async fn finish_members(&mut self, scenario: &Scenario) {
         let shared = self.scene.shared.clone();
         let limit = time_limits::clients(scenario);
         shared.members.finish();
@@ -173,7 +173,7 @@ impl<'a> BlackBox<'a> {
     }
 
     /// Reads all topics from the beginning to the end.
-    pub(crate) async fn read_everything(&mut self, scenario: &Scenario) {
+    pub async fn read_everything(&mut self, scenario: &Scenario) {
         // A transaction that stays open holds back its readers until then. After that, the other topics still need a
         // moment.
         let give_up = self.env.mono() + LONGEST_READ;

@@ -77,7 +77,7 @@ impl Shared {
         });
     }
 
-    pub(crate) fn client_failures(&self) -> Vec<ClientFailure> {
+    pub fn client_failures(&self) -> Vec<ClientFailure> {
         self.clients(|clients| clients.failures.clone())
     }
 
@@ -93,7 +93,7 @@ impl Shared {
     }
 
     /// Has the result of a sequence of requests checked. A judge does that at once, so that `fail-fast` sees it.
-    pub(crate) fn sequence_ended(&self, call: Call, answer: Answer) {
+    pub fn sequence_ended(&self, call: Call, answer: Answer) {
         if self.behavior().is_black_box() {
             self.clients(|clients| clients.sequences.push((call, answer)));
         } else {

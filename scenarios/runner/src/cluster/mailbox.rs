@@ -149,7 +149,7 @@ pub struct BridgeMailbox {
     /// The faults that they started, or why they are invalid.
     pub answers: Vec<(u64, Result<serde_json::Value, String>)>,
     /// The faults that the workload `request-sequences` has asked for, each with its trigger.
-    pub(crate) requested: Vec<(Trigger, Action)>,
+    pub requested: Vec<(Trigger, Action)>,
     /// All faults that have started are over, and all nodes work.
     pub is_calm: bool,
     /// The application's check is due, so all faults have to end, and no step may fire any more.

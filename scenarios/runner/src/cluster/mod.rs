@@ -4,7 +4,7 @@
 //! If a node reports none, they are derived from its files and messages.
 
 mod client_results;
-pub(crate) mod config;
+pub mod config;
 pub mod derived;
 mod disks;
 mod final_state;
@@ -27,7 +27,7 @@ pub use network::message_samples::scenery;
 pub use software::own_broker::OwnBroker;
 pub use software::{Behavior, NodeSoftware, NodeStart};
 pub use state::layout::Layout;
-pub(crate) use state::view::PartitionView;
+pub use state::view::PartitionView;
 pub use state::view::View;
 
 use crate::node_names::node_name;
@@ -199,7 +199,7 @@ impl Shared {
 
     /// Takes the judge at the end of the run.
     #[must_use]
-    pub(crate) fn take_judge(&self) -> Option<WhiteBox> {
+    pub fn take_judge(&self) -> Option<WhiteBox> {
         self.with(|inner| inner.judge.take())
     }
 
@@ -209,7 +209,7 @@ impl Shared {
     }
 
     /// Up to which offset, exclusive, a node has the committed metadata.
-    pub(crate) fn metadata_end(&self, node: NodeId) -> Option<Offset> {
+    pub fn metadata_end(&self, node: NodeId) -> Option<Offset> {
         if self.behavior().has(crate::observers::probes::Probe::Metadata) {
             return Some(self.probed(node, |own| own.applied));
         }

@@ -76,7 +76,7 @@ impl Shared {
 
     /// The view that a node has of the cluster; `None` before its first start.
     #[must_use]
-    pub(crate) fn metadata_view(&self, node: NodeId) -> Option<MetadataView> {
+    pub fn metadata_view(&self, node: NodeId) -> Option<MetadataView> {
         self.processes(|processes| processes.metadata_views.get(&node).cloned())
     }
 

@@ -133,13 +133,7 @@ impl Recorder {
     }
 
     /// Records the committed offsets that a consumer got.
-    pub(crate) fn found_offsets(
-        &self,
-        session: SessionId,
-        invoked: SimTime,
-        returned: SimTime,
-        found: &CommittedOffsets,
-    ) {
+    pub fn found_offsets(&self, session: SessionId, invoked: SimTime, returned: SimTime, found: &CommittedOffsets) {
         let offsets = self.with(|inner| {
             let offsets = found.offsets.iter().filter_map(|(owned, committed)| {
                 let offset = committed.as_ref().map(|committed| committed.offset);
@@ -155,7 +149,7 @@ impl Recorder {
 
     /// The recording ends at `at`, although clients still work. Ends the operations that have been open for less than
     /// `timeout`. Their effects are unknown.
-    pub(crate) fn cut_off(&self, at: SimTime, timeout: std::time::Duration) {
+    pub fn cut_off(&self, at: SimTime, timeout: std::time::Duration) {
         self.with(|inner| {
             for op in &mut inner.history.ops {
                 if u128::from(at.0.saturating_sub(op.invoked.0)) < timeout.as_nanos() {

@@ -370,7 +370,7 @@ impl Recorder {
     }
 
     /// Adds what the clients have reported besides their operations.
-    pub(crate) fn complete(&self, context: checker::Context) -> checker::Context {
+    pub fn complete(&self, context: checker::Context) -> checker::Context {
         let (polling, members) = self.with(|inner| (inner.polling.clone(), inner.members.clone()));
         let MemberNotes { slow_polls, skipped, kept_positions } = members;
         let mut context = checker::Context { polling, slow_polls, skipped, kept_positions, ..context };

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl Recorder {
     /// A recorder for the same history, whose new sessions belong to this client.
-    pub(crate) fn of_client(&self, name: &str) -> Recorder {
+    pub fn of_client(&self, name: &str) -> Recorder {
         Recorder { client: Some(name.into()), ..self.clone() }
     }
 

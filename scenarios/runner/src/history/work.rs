@@ -25,11 +25,11 @@ impl Recorder {
         self.with(|inner| inner.first_probe = Some(ValueId(inner.values + 1)));
     }
 
-    pub(crate) fn count_response(&self) {
+    pub fn count_response(&self) {
         self.with(|inner| self.count(inner, |work| work.responses += 1));
     }
 
-    pub(crate) fn count_sequence(&self) {
+    pub fn count_sequence(&self) {
         self.with(|inner| self.count(inner, |work| work.sequences += 1));
     }
 

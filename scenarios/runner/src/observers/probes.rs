@@ -3,7 +3,7 @@
 use broker_types::lean::LeanSet;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum Probe {
+pub enum Probe {
     Metadata,
     Watermark,
     LogEnd,

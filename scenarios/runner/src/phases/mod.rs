@@ -29,8 +29,7 @@ pub use options::{Observer, Options, Overtime, Phase, Status};
 pub use outcome::BUG_OF_TRIAL;
 pub use outcome::node_failures::{NODE_CHECKS, judge_failures};
 pub use outcome::real_cluster::provokes_difference;
-#[cfg(unix)]
-pub(crate) use outcome::requirements::idle_workload;
+pub use outcome::requirements::idle_workload;
 pub use preflight::refusals::{refused_nemeses, refused_workloads};
 pub use preflight::resource_estimates::{MAX_MEMORY, has_short_end, unmet_needs};
 pub use setup::Setup;
@@ -40,6 +39,7 @@ use crate::cluster::{NodeSoftware, OwnBroker};
 use crate::faults::nemesis::{Schedule, resolve};
 use crate::history::{Recorder, START};
 use crate::time_limits;
+use crate::workloads::RequestWorkloads;
 use evidence::Evidence;
 use evidence::Notes;
 use futures_util::future::select;
@@ -55,9 +55,9 @@ pub const NOT_REPEATABLE: &str = "This run is not repeatable: a thread of a simu
 const AFTER_VIOLATION: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// Runs a scenario with its workloads on our broker.
-pub fn run_on_own_broker(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
+pub fn run_on_own_broker(scenario: &Scenario, seed: u64, options: &Options, requests: RequestWorkloads) -> RunReport {
     let software = Arc::new(OwnBroker::new(scenario.cluster.software.derives_facts()));
-    run_with(scenario, seed, options, software, Arc::new(Workloads)).0
+    run_with(scenario, seed, options, software, Arc::new(Workloads), requests).0
 }
 
 /// Returns the report, still without the command that repeats it, and the checkpoints of the trace.
@@ -67,6 +67,7 @@ pub fn run_with(
     options: &Options,
     software: Arc<dyn NodeSoftware>,
     clients: Arc<dyn Clients>,
+    requests: RequestWorkloads,
 ) -> (RunReport, Vec<Checkpoint>) {
     let mut scenario = scenario.clone();
     if let Some(until) = options.until.filter(|_| clients.follow_scenario()) {
@@ -107,7 +108,7 @@ pub fn run_with(
         if let Some(time) = boot_time {
             world.sleep(START.since(world.now()).saturating_sub(time)).await;
         }
-        let setup = boot::start_nodes(world, run_scenario, &run_options, &run_clients, run_notes);
+        let setup = boot::start_nodes(world, run_scenario, &run_options, &run_clients, requests, run_notes);
         run_options.observer.iter().for_each(|observer| observer.begin(&setup.cluster.world, &setup.scene.shared));
         let evidence = if setup.scene.shared.behavior().reports_facts() && !setup.scenario.run.fail_fast {
             phases(&setup, &*run_clients, schedule).await

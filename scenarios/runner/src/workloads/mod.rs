@@ -1,18 +1,13 @@
 //! Clients of a run: loops over our own client library, each on a host of its own, that record what they do and get.
 
-mod access;
 mod admin_churn;
-mod admin_requests;
 pub(crate) mod canaries;
 mod consumers;
 mod custom;
 pub(crate) mod fresh_clients;
 mod producers;
-mod query;
 mod recording;
-mod request_client;
-mod request_sequences;
-mod restricted_user;
+mod requests;
 mod transactions;
 
 pub use consumers::consume::read_to_end;
@@ -20,6 +15,7 @@ pub(crate) use consumers::consume::unread;
 pub use custom::{CustomClient, SendAs, Session};
 pub(crate) use producers::producer_ids::ProducerIds;
 pub use recording::request_watcher::{RequestWatcher, WatchedRequest};
+pub use requests::{RequestClient, RequestWorkloads};
 
 use crate::cluster::Shared;
 use crate::cluster::group_members::PlacedClient;
@@ -32,7 +28,7 @@ use broker_types::lean::LeanMap;
 use broker_types::{NodeId, TopicName};
 use broker_wire::Request;
 use checker::SimTime;
-use scenarios_file::{Scenario, Workload};
+use scenarios_file::{Requests, Scenario, Workload};
 use sim::{HostId, World};
 use std::sync::Arc;
 
@@ -40,7 +36,7 @@ use std::sync::Arc;
 pub type Clock = Arc<dyn Fn() -> SimTime + Send + Sync>;
 
 /// The clock of a simulated run.
-pub(crate) fn simulated_clock(world: &World) -> Clock {
+pub fn simulated_clock(world: &World) -> Clock {
     let world = world.clone();
     Arc::new(move || crate::history::moment(world.now()))
 }
@@ -82,7 +78,7 @@ impl Scene {
 
     /// Creates a client with this configuration. The metadata that it receives goes into the history, in a session of its own.
     #[must_use]
-    pub(crate) fn client_of(&self, env: SharedEnv, config: ClientConfig) -> Client {
+    pub fn client_of(&self, env: SharedEnv, config: ClientConfig) -> Client {
         let client_id = config.client_id.clone();
         let client = Client::new(env.clone(), config);
         let (scene, session) = (self.clone(), self.recorder.session());
@@ -101,8 +97,7 @@ impl Scene {
             if exchange.response.is_some() {
                 scene.recorder.count_response();
             }
-            // The callers send requests that must be refused.
-            if client_id != request_client::CLIENT_ID {
+            if client_id != RequestWorkloads::CLIENT_ID {
                 scene.shared.count_refusals(now, exchange.response);
             }
             let exchange = recording::exchanges::convert(exchange, now);
@@ -178,10 +173,16 @@ async fn find_topic(client: &Client, name: &TopicName) -> Result<TopicMetadata, 
 const JOINING_BY_HAND: u32 = 5;
 
 /// What the process of a client runs.
-pub(crate) type ClientMain = Box<dyn Fn(SharedEnv, Scene) -> Task + Send + Sync>;
+pub type ClientMain = Box<dyn Fn(SharedEnv, Scene) -> Task + Send + Sync>;
 
 /// Adds a host for each client of the scenario, and for those in `custom`. None is started yet.
-pub(crate) fn add_hosts(world: &World, scenario: &Scenario, custom: &[CustomClient], scene: &Scene) -> Vec<HostId> {
+pub(crate) fn add_hosts(
+    world: &World,
+    scenario: &Scenario,
+    requests: RequestWorkloads,
+    custom: &[CustomClient],
+    scene: &Scene,
+) -> Vec<HostId> {
     let custom = custom.iter().cloned().zip(scenario.workloads.len()..).map(|(client, index)| {
         let name = client.name().to_owned();
         (name, of_workload(index, Box::new(move |env, scene| client.process(env, scene))))
@@ -190,7 +191,7 @@ pub(crate) fn add_hosts(world: &World, scenario: &Scenario, custom: &[CustomClie
         let scene = Scene { recorder: scene.recorder.of_client(&name), ..scene.clone() };
         world.add_node(&name, Arc::new(move |env, _| main(env, scene.clone())))
     };
-    clients(scenario, scene).into_iter().chain(custom).map(add).collect()
+    clients(scenario, requests, scene).into_iter().chain(custom).map(add).collect()
 }
 
 /// Lets what a client gets done count for the workload with this index.
@@ -199,7 +200,7 @@ fn of_workload(index: usize, main: ClientMain) -> ClientMain {
 }
 
 /// The clients of the scenario, with unique names.
-pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, ClientMain)> {
+pub fn clients(scenario: &Scenario, requests: RequestWorkloads, scene: &Scene) -> Vec<(String, ClientMain)> {
     let mut clients: Vec<(&str, ClientMain)> = Vec::new();
     // The index of each client's workload.
     let mut owners = Vec::new();
@@ -209,6 +210,13 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
         let count = producers.entry(prefix.to_owned()).or_default();
         *count += 1;
         format!("{prefix}-{count}")
+    };
+    let request_clients = |kind, start: RequestClient, workload: Requests| {
+        (0..workload.clients).map(move |_| {
+            let scenario = Arc::new(scenario.clone());
+            let main = move |env, scene| start(env, scene, workload, scenario.clone());
+            (kind, Box::new(main) as ClientMain)
+        })
     };
     for (index, workload) in scenario.workloads.iter().enumerate() {
         let first = clients.len();
@@ -234,32 +242,14 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
                     move |env, scene| transactions::list_append::run(env, scene, workload.clone(), id.clone(), number);
                 ("appender", Box::new(main) as ClientMain)
             })),
-            Workload::Query(workload) => clients.extend((0..workload.clients).map(|_| {
-                let scenario = Arc::new(scenario.clone());
-                let main =
-                    move |env, scene| query::run(request_client::Caller::new(env, scene, workload, scenario.clone()));
-                ("query", Box::new(main) as ClientMain)
-            })),
-            Workload::AdminRequests(workload) => clients.extend((0..workload.clients).map(|_| {
-                let scenario = Arc::new(scenario.clone());
-                let main = move |env, scene| {
-                    admin_requests::run(request_client::Caller::new(env, scene, workload, scenario.clone()))
-                };
-                ("operator", Box::new(main) as ClientMain)
-            })),
-            Workload::RequestSequences(workload) => clients.extend((0..workload.clients).map(|_| {
-                let scenario = Arc::new(scenario.clone());
-                let main = move |env, scene| {
-                    request_sequences::run(request_client::Caller::new(env, scene, workload, scenario.clone()))
-                };
-                ("generator", Box::new(main) as ClientMain)
-            })),
-            Workload::Access(workload) => clients.extend((0..workload.clients).map(|_| {
-                let scenario = Arc::new(scenario.clone());
-                let main =
-                    move |env, scene| access::run(request_client::Caller::new(env, scene, workload, scenario.clone()));
-                ("guests", Box::new(main) as ClientMain)
-            })),
+            Workload::Query(workload) => clients.extend(request_clients("query", requests.query, workload)),
+            Workload::AdminRequests(workload) => {
+                clients.extend(request_clients("operator", requests.admin_requests, workload));
+            }
+            Workload::RequestSequences(workload) => {
+                clients.extend(request_clients("generator", requests.request_sequences, workload));
+            }
+            Workload::Access(workload) => clients.extend(request_clients("guests", requests.access, workload)),
             // The hosts of members come last.
             Workload::Transform(_) | Workload::ShareConsume(_) => {}
             Workload::Consume(workload) if workload.group.is_some() => {}

@@ -87,7 +87,8 @@ impl SystemNodes {
             .as_ref()
             .and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG), &options.status.write_errors));
         self.log.with(|log| log.output = output);
-        let (mut report, checkpoints) = run_with(scenario, seed, options, self.clone(), self.clone());
+        let (mut report, checkpoints) =
+            run_with(scenario, seed, options, self.clone(), self.clone(), scenarios_requests::WORKLOADS);
 
         let processes = self.log.with(std::mem::take);
         let mut guests = Guests {

@@ -5,7 +5,7 @@ use crate::plan::Plan;
 use crate::record::determinism::rerun;
 use crate::record::{Done, Ending};
 use scenarios_host::machine::Machine;
-use scenarios_runner::bench::real_time;
+use scenarios_runner::clock::real_time;
 use scenarios_runner::phases::Options;
 use scenarios_spec::RunSpec;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -6,7 +6,7 @@
 use crate::record::Record;
 use bytes::Bytes;
 use scenarios_program::secrets::{self, Secrets};
-use scenarios_runner::bench::real_time;
+use scenarios_runner::clock::real_time;
 use scenarios_runner::phases::Options;
 use scenarios_spec::{ClientSpec, RunSpec};
 use serde::de::DeserializeOwned;

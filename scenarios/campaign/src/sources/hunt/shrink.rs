@@ -16,7 +16,7 @@ use reports::text::counted;
 use reports::{Fingerprint, RunReport};
 use scenarios_file::{Action, Software, Step};
 use scenarios_program::{Error, Result};
-use scenarios_runner::bench::real_time;
+use scenarios_runner::clock::real_time;
 use scenarios_runner::phases::{BUG_OF_TRIAL, NOT_REPEATABLE};
 use scenarios_spec::ClientSpec;
 use scenarios_spec::folder::HISTORY;

@@ -13,7 +13,7 @@ use scenarios_campaign::mutants::{Campaign, Report, Selection, Store};
 use scenarios_campaign::plan::Named;
 use scenarios_file::{NO_MUTANT, Software};
 use scenarios_program::{Error, Result};
-use scenarios_runner::bench::real_time;
+use scenarios_runner::clock::real_time;
 use std::io;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;

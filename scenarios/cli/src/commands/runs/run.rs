@@ -152,11 +152,11 @@ pub(crate) fn run(args: &RunArgs, common: &Common) -> Result<Requirements> {
         log: args.log.clone().map(|filter| (filter, out.join("all.log"))),
         ..Options::default()
     };
-    let begun = scenarios_runner::bench::real_time();
+    let begun = scenarios_runner::clock::real_time();
     let longest = application.as_ref().map_or(scenario.run.duration.0, |application| application.options.time_limit);
     let mut finished = with_status(common.progress(), &options.status, longest, || spec.run(&options));
 
-    let took = scenarios_runner::bench::real_time() - begun;
+    let took = scenarios_runner::clock::real_time() - begun;
     let mut errors = Vec::from_iter(publish(&finished.report, common, (!args.no_files).then_some(&*out), took).err());
     errors.extend(options.status.take_write_errors().into_iter().map(Error::Machine));
     if let Some(file) = &args.checkpoints {

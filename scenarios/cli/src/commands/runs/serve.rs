@@ -137,12 +137,12 @@ pub(crate) fn serve(args: &ServeArgs, common: &Common) -> Result<Requirements> {
             signal.store(1, Ordering::Relaxed);
         }
     };
-    let begun = scenarios_runner::bench::real_time();
+    let begun = scenarios_runner::clock::real_time();
     let mut served = spec.try_run(&options, &ready).map_err(Error::Machine)?;
     let mut errors = errors.into_inner();
     errors.extend(options.status.take_write_errors().into_iter().map(Error::Machine));
     let saved = spec.save(&mut served, &out);
-    errors.extend(publish(&served.report, common, Some(&out), scenarios_runner::bench::real_time() - begun).err());
+    errors.extend(publish(&served.report, common, Some(&out), scenarios_runner::clock::real_time() - begun).err());
     if !served.given_up.is_zero() && !common.quiet {
         eprintln!("note: the machine was busy, so the cluster's clock fell {} behind", seconds(served.given_up));
     }

@@ -1,9 +1,9 @@
 //! `trial bench`.
 
 use crate::arguments::{Common, Format};
+use crate::bench::{Figures, beside_idle_partitions, measure};
 use broker_types::lean::LeanMap;
 use clap::Args;
-use scenarios_runner::bench::{Figures, beside_idle_partitions, measure};
 use serde_json::json;
 
 #[derive(Args, Debug, Clone)]

@@ -4,13 +4,13 @@ use super::check;
 use super::check::HISTORY;
 use crate::arguments::values::parse_time;
 use crate::arguments::{Common, Progress as Show};
+use crate::torture::{Plan, Progress, Recording};
 use broker_security::ClientSettings;
 use checker::Requirements;
 use clap::Args;
 use reports::text::{number, seconds};
 use scenarios_campaign::engine::watch_signals;
 use scenarios_program::{Error, Result};
-use scenarios_runner::torture::{Plan, Progress, Recording};
 use std::cell::Cell;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -28,7 +28,7 @@ pub(crate) struct TortureArgs {
     time: Duration,
     /// The workloads to run. Default: all workloads that the cluster has the features for, at once.
     #[arg(long, value_name = "NAME", value_enum, num_args = 1.., value_delimiter = ',', env = "TRIAL_WORKLOAD")]
-    workload: Vec<scenarios_runner::torture::Kind>,
+    workload: Vec<crate::torture::Kind>,
     /// The replication factor of the topics. Default: 3, or the number of brokers if there are fewer.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100), env = "TRIAL_REPLICATION_FACTOR")]
     replication_factor: Option<u16>,
@@ -85,7 +85,7 @@ pub(crate) fn torture(args: &TortureArgs, common: &Common) -> Result<Requirement
     };
     let signals = watch_signals();
     let status = Status::new(common.progress());
-    let result = scenarios_runner::torture::run(&plan, &|now| {
+    let result = crate::torture::run(&plan, &|now| {
         status.print(now);
         signals.load(Ordering::Relaxed) != 0
     });

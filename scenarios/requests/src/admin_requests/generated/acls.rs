@@ -1,9 +1,9 @@
 //! The ACLs of one user, and what it may do with them. Rights are checked before a name is looked up, so no topic has to exist.
 
 use super::OPERATIONS;
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::request_client::ask;
-use crate::workloads::restricted_user::Guest;
+use crate::admin_requests::round::Round;
+use crate::client::ask;
+use crate::restricted_user::Guest;
 use broker_types::ErrorCode as E;
 use broker_types::lean::LeanSet;
 use broker_wire::messages::convert::{text, to_topic_name};

@@ -3,10 +3,10 @@
 //! After each change, all members do their part until the partitions are spread evenly over those that subscribe to the topic.
 
 use super::OPERATIONS;
-use crate::workloads::admin_requests::groups::{classic_group, consumer_group};
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::admin_requests::topics::TIMEOUT_MS;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::groups::{classic_group, consumer_group};
+use crate::admin_requests::round::Round;
+use crate::admin_requests::topics::TIMEOUT_MS;
+use crate::client::ask;
 use broker_types::ErrorCode as E;
 use broker_wire::consumer_protocol::ConsumerProtocolAssignment;
 use broker_wire::messages::CreatePartitionsRequest;

@@ -1,15 +1,15 @@
 //! A log that gets batches, repeats and reads while it moves between the directories of its leader.
 
 use super::OPERATIONS;
-use crate::node_names::log_dir;
-use crate::workloads::admin_requests::records::{fetch, produce};
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::records::{fetch, produce};
+use crate::admin_requests::round::Round;
+use crate::client::ask;
 use broker_types::{ErrorCode as E, ProducerEpoch, ProducerId, ProducerStamp};
 use broker_wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use broker_wire::messages::convert::{text, to_topic_name};
 use broker_wire::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, InitProducerIdRequest};
 use broker_wire::record_batch::{Compression, RecordBatchBuilder, split_fetched_batches};
+use scenarios_runner::node_names::log_dir;
 
 /// A leader recognizes this many of a producer's last batches.
 const REMEMBERED: usize = 5;

@@ -1,10 +1,10 @@
 //! The settings of a topic without records.
 
 use super::OPERATIONS;
-use crate::workloads::admin_requests::configs::{APPEND, DELETE, SET, SUBTRACT, TOPIC, alter};
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::admin_requests::topics::MAX_BATCH_BYTES;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::configs::{APPEND, DELETE, SET, SUBTRACT, TOPIC, alter};
+use crate::admin_requests::round::Round;
+use crate::admin_requests::topics::MAX_BATCH_BYTES;
+use crate::client::ask;
 use broker_types::ErrorCode as E;
 use broker_wire::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use broker_wire::messages::convert::text;

@@ -1,9 +1,9 @@
 //! A topic that is created, extended, moved and deleted.
 
 use super::OPERATIONS;
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::admin_requests::topics::{TIMEOUT_MS, brokers, topic};
-use crate::workloads::request_client::ask;
+use crate::admin_requests::round::Round;
+use crate::admin_requests::topics::{TIMEOUT_MS, brokers, topic};
+use crate::client::ask;
 use broker_types::lean::LeanSet;
 use broker_types::{ErrorCode as E, NodeId};
 use broker_wire::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};

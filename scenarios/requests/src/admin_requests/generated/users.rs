@@ -1,9 +1,8 @@
 //! The credentials and quotas of users that never connect.
 
 use super::OPERATIONS;
-use crate::cluster::config::security::SALT;
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::round::Round;
+use crate::client::ask;
 use broker_types::ErrorCode as E;
 use broker_types::lean::LeanMap;
 use broker_wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -15,6 +14,7 @@ use broker_wire::messages::{
     AlterClientQuotasRequest, AlterUserScramCredentialsRequest, DescribeClientQuotasRequest,
     DescribeUserScramCredentialsRequest,
 };
+use scenarios_runner::cluster::config::security::SALT;
 
 /// The iterations of each user and mechanism.
 type Credentials = LeanMap<(String, i8), i32>;

@@ -1,9 +1,9 @@
 //! A static member of a KIP-848 group, and requests that do not fit it.
 
 use super::offsets::{commit, offset, with_member};
-use crate::workloads::admin_requests::patterns;
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::patterns;
+use crate::admin_requests::round::Round;
+use crate::client::ask;
 use broker_types::{CoordinatorKind, ErrorCode as E};
 use broker_wire::messages::groups::{
     ConsumerGroupHeartbeatRequest as Beat, ConsumerGroupHeartbeatResponse, TopicPartitions,

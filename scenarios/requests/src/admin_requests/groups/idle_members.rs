@@ -1,8 +1,8 @@
 //! Members that keep their sessions, and do not do their part in a rebalance. Only the rebalance timeout gets rid of them.
 
 use super::{classic_group, consumer_group};
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::round::Round;
+use crate::client::ask;
 use broker_types::{ErrorCode as E, MonoTime};
 use broker_wire::messages::groups::{
     ConsumerGroupHeartbeatRequest as Beat, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse,

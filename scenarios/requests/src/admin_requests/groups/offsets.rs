@@ -1,7 +1,7 @@
 //! Committed offsets, and what administrators do with groups of either protocol.
 
-use crate::workloads::admin_requests::round::{PARTITIONS, Round};
-use crate::workloads::request_client::ask;
+use crate::admin_requests::round::{PARTITIONS, Round};
+use crate::client::ask;
 use broker_types::{CoordinatorKind, ErrorCode as E, LeaderEpoch, Offset};
 use broker_wire::messages::groups::*;
 

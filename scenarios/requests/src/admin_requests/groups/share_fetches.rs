@@ -1,7 +1,7 @@
 //! Fetches for a share group (KIP-932, KIP-1222) that a broker must refuse. None of them opens a session.
 
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::round::Round;
+use crate::client::ask;
 use broker_types::ErrorCode as E;
 use broker_wire::messages::share::ShareFetchRequest as Fetch;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! The first member of a streams group (KIP-1071), and heartbeats that do not fit it.
 
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::round::Round;
+use crate::client::ask;
 use broker_types::{CoordinatorKind, ErrorCode as E};
 use broker_wire::messages::groups::Nullable;
 use broker_wire::messages::streams::{

@@ -1,8 +1,8 @@
 //! Batches without timestamps, sequence numbers that wrap around, and batches that only a broker may write.
 
-use crate::workloads::admin_requests::records::{fetch, produce};
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::records::{fetch, produce};
+use crate::admin_requests::round::Round;
+use crate::client::ask;
 use broker_types::{ErrorCode as E, ProducerEpoch, ProducerId, ProducerStamp};
 use broker_wire::messages::convert::to_uuid;
 use broker_wire::messages::fetch_request::ForgottenTopic;

@@ -1,11 +1,11 @@
 //! Classic groups of other clients than consumers, members that change their protocols, and groups without a name.
 
 use super::share_groups;
-use crate::workloads::admin_requests::groups::classic_group::{begin, join};
-use crate::workloads::admin_requests::groups::offsets::{commit, delete_offset, expect_offsets, offset};
-use crate::workloads::admin_requests::groups::{consumer_group, streams_group};
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::groups::classic_group::{begin, join};
+use crate::admin_requests::groups::offsets::{commit, delete_offset, expect_offsets, offset};
+use crate::admin_requests::groups::{consumer_group, streams_group};
+use crate::admin_requests::round::Round;
+use crate::client::ask;
 use broker_core::coordinator::partition_of;
 use broker_types::{CoordinatorKind, ErrorCode as E, MemberId};
 use broker_wire::consumer_protocol::{ConsumerProtocolAssignment, ConsumerProtocolPartitions};

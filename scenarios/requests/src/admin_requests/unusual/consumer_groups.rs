@@ -2,11 +2,11 @@
 
 use super::classic_groups::{WITHOUT_RESERVATION, sync, sync_request};
 use super::share_groups;
-use crate::workloads::admin_requests::groups::classic_group;
-use crate::workloads::admin_requests::groups::consumer_group::{beat, begin, join};
-use crate::workloads::admin_requests::groups::offsets::{commit_with_version, expect_offsets, offset};
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::groups::classic_group;
+use crate::admin_requests::groups::consumer_group::{beat, begin, join};
+use crate::admin_requests::groups::offsets::{commit_with_version, expect_offsets, offset};
+use crate::admin_requests::round::Round;
+use crate::client::ask;
 use broker_types::ErrorCode as E;
 use broker_wire::messages::groups::{
     ConsumerGroupHeartbeatRequest as Beat, JoinGroupRequest, LeaveGroupRequest, LeavingMember, LeavingMembers,

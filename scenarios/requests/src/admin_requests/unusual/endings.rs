@@ -1,10 +1,10 @@
 //! EndTxn in each state of a transaction, with the current epoch and as a retry (KIP-890).
 
 use super::transactions::begin;
-use crate::workloads::admin_requests::records::produce_in;
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::admin_requests::transactions::{Identity, add, end, init};
-use crate::workloads::request_client::ask;
+use crate::admin_requests::records::produce_in;
+use crate::admin_requests::round::Round;
+use crate::admin_requests::transactions::{Identity, add, end, init};
+use crate::client::ask;
 use broker_types::{ErrorCode as E, ProducerEpoch, ProducerId, ProducerStamp};
 use broker_wire::messages::transactions::EndTxnRequest;
 use broker_wire::record_batch::{Compression, RecordBatchBuilder};

@@ -1,8 +1,8 @@
 //! Requests of operators' tools about one partition: special offsets, and partitions that they may not use.
 
-use crate::workloads::admin_requests::records::produce;
-use crate::workloads::admin_requests::round::{PARTITIONS, Round};
-use crate::workloads::request_client::ask;
+use crate::admin_requests::records::produce;
+use crate::admin_requests::round::{PARTITIONS, Round};
+use crate::client::ask;
 use broker_types::{CoordinatorKind, ErrorCode as E, Offset, TopicIdPartition, TopicName};
 use broker_wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use broker_wire::messages::convert::{text, to_topic_name};

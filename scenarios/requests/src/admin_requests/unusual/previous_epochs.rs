@@ -1,9 +1,9 @@
 //! Members that have missed the response with their new epoch. They may go on, unless they claim more than they have.
 
 use super::share_groups;
-use crate::workloads::admin_requests::groups::consumer_group::{beat, begin, join};
-use crate::workloads::admin_requests::groups::streams_group;
-use crate::workloads::admin_requests::round::Round;
+use crate::admin_requests::groups::consumer_group::{beat, begin, join};
+use crate::admin_requests::groups::streams_group;
+use crate::admin_requests::round::Round;
 use broker_types::{CoordinatorKind, ErrorCode as E, Uuid};
 use broker_wire::messages::groups::{ConsumerGroupHeartbeatRequest as Beat, TopicPartitions};
 use broker_wire::messages::share::ShareGroupHeartbeatRequest as ShareBeat;

@@ -1,9 +1,9 @@
 //! Reassignments that must not change the replication factor (KIP-860), and requests of operators about unknown
 //! topics.
 
-use crate::workloads::admin_requests::round::Round;
-use crate::workloads::admin_requests::topics::brokers;
-use crate::workloads::request_client::ask;
+use crate::admin_requests::round::Round;
+use crate::admin_requests::topics::brokers;
+use crate::client::ask;
 use broker_types::ErrorCode as E;
 use broker_wire::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use broker_wire::messages::convert::to_topic_name;

@@ -1,9 +1,9 @@
 //! Share groups (KIP-932) that an operator resets and deletes, and acknowledgements that do not fit the locks.
 
-use crate::workloads::admin_requests::groups::offsets::{OUTSIDER, commit, delete_group, offset};
-use crate::workloads::admin_requests::records::produce;
-use crate::workloads::admin_requests::round::{PARTITIONS, Round};
-use crate::workloads::request_client::ask;
+use crate::admin_requests::groups::offsets::{OUTSIDER, commit, delete_group, offset};
+use crate::admin_requests::records::produce;
+use crate::admin_requests::round::{PARTITIONS, Round};
+use crate::client::ask;
 use broker_types::{CoordinatorKind, ErrorCode as E, Offset};
 use broker_wire::messages::share::*;
 use broker_wire::record_batch::{Compression, RecordBatchBuilder};

@@ -1,10 +1,10 @@
 //! Transactions that meet other requests for the same offsets or the same producer id.
 
-use crate::workloads::admin_requests::groups::offsets::{OUTSIDER, commit, delete_offset, expect_offsets, offset};
-use crate::workloads::admin_requests::records::{produce, produce_in};
-use crate::workloads::admin_requests::round::{PARTITIONS, Round};
-use crate::workloads::admin_requests::transactions::{Identity, NEW, add, end, init};
-use crate::workloads::request_client::ask;
+use crate::admin_requests::groups::offsets::{OUTSIDER, commit, delete_offset, expect_offsets, offset};
+use crate::admin_requests::records::{produce, produce_in};
+use crate::admin_requests::round::{PARTITIONS, Round};
+use crate::admin_requests::transactions::{Identity, NEW, add, end, init};
+use crate::client::ask;
 use broker_core::coordinator::partition_of;
 use broker_types::{CoordinatorKind, ErrorCode as E, Offset, ProducerEpoch, ProducerId, ProducerStamp};
 use broker_wire::messages::convert::text;

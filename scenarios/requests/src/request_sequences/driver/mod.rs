@@ -10,13 +10,13 @@ mod settings;
 mod transactions;
 
 use super::operations::{Drawn, MEMBERS};
-use crate::cluster::properties;
-use crate::workloads::request_client::Caller;
+use crate::client::Caller;
 use broker_client::{Client, ClientConfig};
 use broker_types::{NodeId, TopicName};
 use checker::{Answer, Call};
 use progress::{Progress, Stop};
 use scenarios_file::{Scenario, Workload};
+use scenarios_runner::cluster::properties;
 use session::Session;
 use settings::Settings;
 use std::time::Duration;
@@ -129,5 +129,5 @@ fn controls_cluster(scenario: &Scenario) -> bool {
     clients.sum::<u32>() == 1
         && scenario.actions().next().is_none()
         && scenario.disk.capacity.is_none()
-        && crate::time_limits::pace(scenario).is_some()
+        && scenarios_runner::time_limits::pace(scenario).is_some()
 }

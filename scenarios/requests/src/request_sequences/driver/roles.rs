@@ -2,12 +2,12 @@
 
 use super::super::operations::{PARTITIONS, PRODUCERS, Role};
 use super::session::{Route, Session, Term, Unknown, call};
-use crate::cluster::{PartitionView, View};
 use broker_core::coordinator::partition_of;
 use broker_types::{CoordinatorKind, ErrorCode as E, NodeId};
 use broker_wire::messages::convert::{text, to_topic_name};
 use broker_wire::messages::metadata_request::MetadataRequestTopic;
 use broker_wire::messages::{ApiKey, FindCoordinatorRequest, MetadataRequest, MetadataResponse};
+use scenarios_runner::cluster::{PartitionView, View};
 
 /// The last version of FindCoordinator with a single key.
 const SINGLE_KEY: i16 = 3;

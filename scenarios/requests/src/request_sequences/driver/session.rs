@@ -85,7 +85,7 @@ macro_rules! call {
     ($session:expr, $route:expr, $api:ident, $body:expr) => {
         match $session.call($route, broker_wire::Request::$api($body)).await? {
             broker_wire::Response::$api(response) => response,
-            _ => return Err($crate::workloads::request_sequences::driver::session::Unknown::NO_RESULT),
+            _ => return Err($crate::request_sequences::driver::session::Unknown::NO_RESULT),
         }
     };
 }

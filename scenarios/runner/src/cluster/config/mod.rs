@@ -3,4 +3,4 @@
 pub(crate) mod group_settings;
 pub(crate) mod node_settings;
 pub(super) mod properties;
-pub(crate) mod security;
+pub mod security;

@@ -14,10 +14,10 @@ const USER: &str = "admin";
 pub(crate) const SECOND_USER: &str = "admin-2";
 pub(crate) const SECOND_PASSWORD: &str = "changed";
 /// Of all other users.
-pub(crate) const PASSWORD: &str = "simulated";
-pub(crate) const SCRAM: Mechanism = Mechanism::ScramSha256;
-pub(crate) const SALT: Bytes = Bytes::from_static(b"salt");
-pub(crate) const ITERATIONS: u32 = 4096;
+pub const PASSWORD: &str = "simulated";
+pub const SCRAM: Mechanism = Mechanism::ScramSha256;
+pub const SALT: Bytes = Bytes::from_static(b"salt");
+pub const ITERATIONS: u32 = 4096;
 pub(crate) const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 
 fn is_secured(scenario: &Scenario) -> bool {
@@ -59,6 +59,6 @@ pub(crate) fn add_credential(mut config: Config) -> Config {
 }
 
 /// How the clients of a scenario connect.
-pub(crate) fn connector(scenario: &Scenario) -> Connector {
+pub fn connector(scenario: &Scenario) -> Connector {
     if is_secured(scenario) { Connector::with_login(Mechanism::Plain, USER, PASSWORD) } else { Connector::default() }
 }

@@ -138,7 +138,7 @@ impl Behavior {
         has_known_bugs: false,
     };
 
-    pub(crate) fn is_black_box(&self) -> bool {
+    pub fn is_black_box(&self) -> bool {
         self.insights == [Insight::History]
     }
 
@@ -147,11 +147,11 @@ impl Behavior {
     }
 
     /// Whether nodes tell the judge what they do. Otherwise, facts are derived from their files and messages.
-    pub(crate) fn reports_facts(&self) -> bool {
+    pub fn reports_facts(&self) -> bool {
         self.insights.contains(&Insight::Memory)
     }
 
-    pub(crate) fn has(&self, probe: Probe) -> bool {
+    pub fn has(&self, probe: Probe) -> bool {
         self.probes.as_ref().is_some_and(|probes| probes.has(probe))
     }
 

@@ -14,7 +14,7 @@ use crate::history::{START, moment};
 use crate::observers::packet_capture::Capture;
 use crate::observers::packet_capture::address;
 use crate::rounds::round_size;
-use crate::workloads::{self, Scene};
+use crate::workloads::{self, RequestWorkloads, Scene};
 use broker_client::{Client, ProducerConfig, TransactionalConfig, TransactionalProducer};
 use broker_env::watch;
 use broker_types::observation::{CoordinatorKind, FeatureChanged};
@@ -68,6 +68,7 @@ pub(super) fn start_nodes(
     scenario: Scenario,
     options: &Options,
     of_run: &Arc<dyn Clients>,
+    requests: RequestWorkloads,
     notes: Arc<Mutex<Notes>>,
 ) -> Setup {
     let Notes { shared, recorder, .. } = notes.lock().expect("a world has one thread").clone();
@@ -110,7 +111,7 @@ pub(super) fn start_nodes(
     let deriving = cluster.inbox.clone().map(|inbox| derived::watch(&cluster, inbox, &scenario.cluster));
     cluster.start_all();
 
-    let mut clients = workloads::add_hosts(&world, &scenario, &options.workloads, &scene);
+    let mut clients = workloads::add_hosts(&world, &scenario, requests, &options.workloads, &scene);
     clients.extend(of_run.clone().add_hosts(&world, &scene));
     let admin = world.add_node("admin", Arc::new(|_, _| Box::pin(std::future::pending())));
     let instances = scene.shared.mailbox(|mailbox| mailbox.hosts());

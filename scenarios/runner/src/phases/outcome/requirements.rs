@@ -107,8 +107,7 @@ impl Needs {
 }
 
 /// Describes the first workload of the scenario that has done no work.
-#[cfg(unix)]
-pub(crate) fn idle_workload(scenario: &Scenario, recorder: &Recorder) -> Option<String> {
+pub fn idle_workload(scenario: &Scenario, recorder: &Recorder) -> Option<String> {
     scenario.workloads.iter().enumerate().find_map(|(index, workload)| {
         let need = Needs::of(workload, scenario);
         (need.cases(recorder.work_of(index)) == 0).then(|| need.lack(&declared::workload(scenario, index)))

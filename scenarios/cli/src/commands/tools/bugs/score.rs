@@ -11,7 +11,7 @@ use broker_types::planted::Bug;
 use checker::Verdict;
 use reports::text::counted;
 use scenarios_program::Result;
-use scenarios_runner::bench::real_time;
+use scenarios_runner::clock::real_time;
 use scenarios_runner::planted_bugs::PlantedBug;
 use serde_json::{Value, json};
 

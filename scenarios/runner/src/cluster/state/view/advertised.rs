@@ -11,12 +11,12 @@ use broker_wire::messages::{BrokerId, FindCoordinatorResponse, MetadataResponse}
 use broker_wire::{Request, Response};
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Advertised {
+pub struct Advertised {
     /// The names and IP addresses of the brokers' hosts. Empty if the nodes report their state.
     pub(crate) hosts: LeanMap<String, NodeId>,
     /// Those that the newest response lists, and the one that it calls the controller.
-    pub(crate) brokers: Vec<NodeId>,
-    pub(crate) controller: Option<NodeId>,
+    pub brokers: Vec<NodeId>,
+    pub controller: Option<NodeId>,
     pub(super) coordinators: LeanMap<(CoordinatorKind, String), NodeId>,
 }
 

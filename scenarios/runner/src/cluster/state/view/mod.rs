@@ -41,7 +41,7 @@ pub struct PartitionView {
     /// The replicas that a reassignment adds, and those that it removes.
     pub(crate) moving: [Vec<NodeId>; 2],
     /// How often these lists or the replicas have changed.
-    pub(crate) reassigned: u64,
+    pub reassigned: u64,
     pub logs: BTreeMap<NodeId, LogView>,
     /// The number of records acknowledged to producers.
     pub acked: u64,
@@ -105,11 +105,11 @@ pub struct View {
     /// Brokers whose current process goes on without one of its log directories.
     pub(crate) degraded: BTreeSet<NodeId>,
     /// The highest high watermark of the metadata log.
-    pub(crate) metadata_end: Offset,
+    pub metadata_end: Offset,
     /// When the newest process of each node started, and `metadata_end` at that time.
-    pub(crate) starts: LeanMap<NodeId, (sim::SimTime, Offset)>,
+    pub starts: LeanMap<NodeId, (sim::SimTime, Offset)>,
     pub(crate) awaited: Events,
-    pub(crate) advertised: advertised::Advertised,
+    pub advertised: advertised::Advertised,
     /// See [`reports::RunRecord::node_errors`].
     pub errors: BTreeMap<NodeId, (Duration, String)>,
     /// The newest producer id of each transactional id.
@@ -273,12 +273,12 @@ impl View {
     }
 
     /// Whether a broker may lead and join ISRs: it is neither fenced nor in a controlled shutdown (KIP-841).
-    pub(crate) fn is_active(&self, broker: NodeId) -> bool {
+    pub fn is_active(&self, broker: NodeId) -> bool {
         let shutdown = self.shutdowns.get(&broker).zip(self.epochs.get(&broker));
         self.unfenced.get(&broker) == Some(&true) && shutdown.is_none_or(|(began, (newest, _))| began < newest)
     }
 
-    pub(crate) fn is_stable(&self, group: &GroupId) -> bool {
+    pub fn is_stable(&self, group: &GroupId) -> bool {
         self.groups.get(group).is_some_and(|known| known.state == GroupState::Stable)
     }
 
