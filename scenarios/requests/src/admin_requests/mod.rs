@@ -9,7 +9,6 @@ mod generated;
 mod groups;
 mod patterns;
 mod records;
-mod results;
 mod round;
 mod topics;
 mod transactions;

@@ -1,16 +1,16 @@
 //! The requests of one script, and the conditions under which their results are known.
 
-use super::results;
-use crate::client::{Caller, ask};
+use crate::client::{Caller, Disruption, ask};
 use broker_core::coordinator::partition_of;
 use broker_types::{
     CoordinatorKind, ErrorCode, GroupId, LeaderEpoch, Mark, MonoTime, NodeId, TopicId, TopicName, Uuid,
 };
-use broker_wire::messages::MetadataRequest;
 use broker_wire::messages::convert::{from_error_code, to_uuid};
 use broker_wire::messages::metadata_request::MetadataRequestTopic;
+use broker_wire::messages::{ApiKey, MetadataRequest};
 use broker_wire::{Request, Response};
 use checker::Rule;
+use reports::FaultKind;
 use scenarios_file::Software;
 use scenarios_runner::cluster::properties;
 use std::collections::BTreeMap;
@@ -18,23 +18,6 @@ use std::time::Duration;
 
 /// The partitions of a round's topic.
 pub(super) const PARTITIONS: i32 = 2;
-
-/// The errors that any valid request can get during a fault, or right after a change.
-const PASSING: [ErrorCode; 13] = [
-    ErrorCode::RequestTimedOut,
-    ErrorCode::NetworkException,
-    ErrorCode::NotController,
-    ErrorCode::NotCoordinator,
-    ErrorCode::CoordinatorNotAvailable,
-    ErrorCode::CoordinatorLoadInProgress,
-    ErrorCode::ConcurrentTransactions,
-    ErrorCode::NotLeaderOrFollower,
-    ErrorCode::NotEnoughReplicas,
-    ErrorCode::NotEnoughReplicasAfterAppend,
-    ErrorCode::KafkaStorageError,
-    ErrorCode::UnknownTopicOrPartition,
-    ErrorCode::UnknownLeaderEpoch,
-];
 
 /// The errors for the second copy of a valid change.
 const DONE_BEFORE: [ErrorCode; 3] =
@@ -54,6 +37,8 @@ pub(crate) struct Round<'a> {
     /// [`Round::era`] when the script began.
     began: (Option<LeaderEpoch>, Option<u64>),
     deadline: MonoTime,
+    /// The API of the last request.
+    api: ApiKey,
 }
 
 impl<'a> Round<'a> {
@@ -68,6 +53,7 @@ impl<'a> Round<'a> {
             former_homes: Vec::new(),
             began: (None, None),
             deadline: MonoTime::NEVER,
+            api: ApiKey::ApiVersions,
             caller,
         };
         round.use_controller();
@@ -176,8 +162,7 @@ impl<'a> Round<'a> {
     /// The same for a timeout on the broker's wall clock. `None` if the scenario lets clocks jump.
     pub(super) fn end_before_wall_time(&mut self, timeout: Duration) -> Option<()> {
         self.end_before(timeout);
-        let mut words = self.caller.scenario.actions().map(|action| action.word());
-        (!words.any(|word| matches!(word, "clock-step" | "clock-skew"))).then_some(())
+        (!self.caller.has_step(&[FaultKind::ClockStep, FaultKind::ClockSkew])).then_some(())
     }
 
     /// Draws a broker, and waits until it has all metadata that is committed now.
@@ -245,23 +230,20 @@ impl<'a> Round<'a> {
             return None;
         }
 
-        let (api, are_due) = (request.api_key().name(), results::are_due(&request, version));
+        self.api = request.api_key();
         let response = self.caller.send(version, request).await?;
-        if are_due && results::are_missing(&response) {
-            self.caller.expect(&format!("whether the response to {api} ({}) has a result", self.topic), false, true)?;
-        }
         let is_state_known = self.era() == self.began && self.has_kept_former_leaders();
         (is_state_known && self.caller.env.mono() < self.deadline).then_some(response)
     }
 
-    /// Has an error code checked. `None` if the script cannot go on.
+    /// Has an error code of the last response checked. `None` if the script cannot go on.
     pub(super) fn expect(&self, request: &str, found: ErrorCode, expected: ErrorCode) -> Option<()> {
         let may_be_repeated = || {
             let is_once =
                 self.caller.scene.shared.judge(|judge| judge.context().requires(Rule::ChangesAreForwardedOnce));
             is_once == Some(false) && self.home.is_none() && expected == ErrorCode::None && DONE_BEFORE.contains(&found)
         };
-        if found != expected && (PASSING.contains(&found) || may_be_repeated()) {
+        if found != expected && (Disruption::of(self.api, found).is_some() || may_be_repeated()) {
             return None;
         }
         self.caller.expect(

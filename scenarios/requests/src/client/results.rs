@@ -1,4 +1,5 @@
-//! The rule that a response has results for what its request names. Without it, a script would end as it does after a fault.
+//! The rule that a response has results for what its request names. Without it, a workload would give up as it
+//! does after a fault.
 
 use broker_types::ErrorCode;
 use broker_wire::{Request, Response};

@@ -16,6 +16,7 @@ use broker_wire::messages::{
     AlterPartitionReassignmentsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
     ListPartitionReassignmentsRequest, MetadataRequest,
 };
+use reports::FaultKind;
 
 /// The replicas of each partition. Empty while the topic does not exist.
 type Model = Vec<Replicas>;
@@ -38,7 +39,7 @@ impl Replicas {
 
 pub(crate) async fn play(round: &mut Round<'_>) -> Option<()> {
     // An operator who drains a broker moves every topic.
-    if round.caller.scenario.actions().any(|action| action.word().ends_with("-broker"))
+    if round.caller.has_step(&[FaultKind::AddBroker, FaultKind::RemoveBroker])
         || round.setting("delete.topic.enable").is_some()
     {
         return Some(());

@@ -12,12 +12,13 @@ use broker_wire::messages::list_partition_reassignments_request::ListPartitionRe
 use broker_wire::messages::{
     AlterPartitionReassignmentsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
 };
+use reports::FaultKind;
 
 pub(super) async fn with_fixed_factor(round: &mut Round<'_>) -> Option<()> {
     let state = round.caller.scene.shared.view(|view| view.partition(round.topic.as_str(), 0).cloned())?;
     let replicas: Vec<i32> = state.replicas.iter().map(|replica| replica.0).collect();
     // The removal of a broker reassigns the partitions of all topics.
-    if replicas.len() < 2 || round.caller.scenario.actions().any(|action| action.word() == "remove-broker") {
+    if replicas.len() < 2 || round.caller.has_step(&[FaultKind::RemoveBroker]) {
         return Some(());
     }
 
@@ -50,7 +51,7 @@ pub(super) async fn of_unknown_topics(round: &mut Round<'_>) -> Option<()> {
     round.expect_code("ElectLeaders for an unknown topic", found, E::UnknownTopicOrPartition)?;
 
     // The removal of a broker reassigns the partitions of all topics.
-    if round.caller.scenario.actions().any(|action| action.word() == "remove-broker") {
+    if round.caller.has_step(&[FaultKind::RemoveBroker]) {
         return Some(());
     }
     let named = |name| ListPartitionReassignmentsTopics::default().with_name(name).with_partition_indexes(vec![0, 99]);

@@ -4,7 +4,8 @@ use super::super::operations::{CrashPoint, DELETION, Event, PARTITIONS, Protocol
 use super::super::steps::{Reply, Success};
 use super::SETTLING;
 use super::roles::roles;
-use super::session::{Route, Session, Unknown, call};
+use super::session::{Route, Session};
+use crate::client::{Unknown, ask};
 use broker_types::{ErrorCode as E, LeaderEpoch, NodeId, TopicName};
 use broker_wire::messages::convert::{from_error_code, from_uuid, text, to_topic_name};
 use broker_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -208,7 +209,7 @@ impl Session<'_> {
             );
         let request = CreateTopicsRequest::default().with_timeout_ms(ADMIN_TIMEOUT_MS).with_topics(vec![topic]);
         let route = self.admin_route(self.any_broker()?, ApiKey::CreateTopics);
-        let created = call!(self, route, CreateTopics, request).topics.pop().ok_or(Unknown::NO_RESULT)?;
+        let created = ask!(self, CreateTopics, request, route).topics.pop().ok_or(Unknown::NO_RESULT)?;
         if created.error_code != 0 {
             return Err(Unknown(from_error_code(created.error_code)));
         }
@@ -242,7 +243,7 @@ impl Session<'_> {
         let topics = vec![DeleteTopicState::default().with_name(Some(to_topic_name(name)))];
         let request = DeleteTopicsRequest::default().with_timeout_ms(ADMIN_TIMEOUT_MS).with_topics(topics);
         let route = self.admin_route(self.any_broker()?, ApiKey::DeleteTopics);
-        let result = call!(self, route, DeleteTopics, request).responses.pop().ok_or(Unknown::NO_RESULT)?;
+        let result = ask!(self, DeleteTopics, request, route).responses.pop().ok_or(Unknown::NO_RESULT)?;
         match from_error_code(result.error_code) {
             E::None | E::UnknownTopicOrPartition => Ok(()),
             error => Err(Unknown(error)),

@@ -2,7 +2,8 @@
 
 use super::super::operations::{PARTITIONS, Protocol, Role};
 use super::super::steps::{CommittedOffset, Member, OffsetCommit, Snapshot, Success};
-use super::session::{Route, Sent, Session, Unknown, call};
+use super::session::{Route, Sent, Session};
+use crate::client::{Unknown, ask};
 use broker_types::{ErrorCode as E, Offset};
 use broker_wire::consumer_protocol::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use broker_wire::messages::ApiKey;
@@ -74,7 +75,7 @@ impl Session<'_> {
             retention_time_ms: None,
             topics: vec![OffsetCommitTopic { topic, partitions: offsets.collect() }],
         };
-        let topics = call!(self, route, OffsetCommit, request).topics;
+        let topics = ask!(self, OffsetCommit, request, route).topics;
         let result =
             topics.iter().flat_map(|topic| &topic.partitions).find(|result| result.partition == commit.partition);
         route.ended(result.ok_or(Unknown::NO_RESULT)?.error, || Some(Success::Done))
@@ -83,7 +84,7 @@ impl Session<'_> {
     pub(super) async fn delete_offset(&self, client: usize, partition: i32) -> Result<Sent, Unknown> {
         let route = self.route(client, Role::GroupCoordinator, ApiKey::OffsetDelete, 0..=i16::MAX, 0)?;
         let topics = vec![OffsetDeleteTopic { name: self.topic.clone(), partitions: vec![partition] }];
-        let result = call!(self, route, OffsetDelete, OffsetDeleteRequest { group: self.group.clone(), topics });
+        let result = ask!(self, OffsetDelete, OffsetDeleteRequest { group: self.group.clone(), topics }, route);
         let of_partition = result.topics.iter().flat_map(|topic| &topic.partitions).map(|result| result.error);
         let error = [result.error].into_iter().chain(of_partition).find(|error| !error.is_none());
         route.ended(error.unwrap_or(E::None), || Some(Success::Done))
@@ -92,7 +93,7 @@ impl Session<'_> {
     pub(super) async fn delete_group(&self, client: usize, choice: u16) -> Result<Sent, Unknown> {
         let route = self.route(client, Role::GroupCoordinator, ApiKey::DeleteGroups, 0..=i16::MAX, choice)?;
         let result =
-            call!(self, route, DeleteGroups, DeleteGroupsRequest { groups: vec![self.group.clone()] }).results.pop();
+            ask!(self, DeleteGroups, DeleteGroupsRequest { groups: vec![self.group.clone()] }, route).results.pop();
         route.ended(result.ok_or(Unknown::NO_RESULT)?.error, || Some(Success::Done))
     }
 
@@ -155,10 +156,10 @@ impl Session<'_> {
             }],
             reason: None,
         };
-        let mut response = call!(self, route, JoinGroup, request.clone());
+        let mut response = ask!(self, JoinGroup, request.clone(), route);
         if response.error == E::MemberIdRequired {
             request.member = response.member;
-            response = call!(self, route, JoinGroup, request);
+            response = ask!(self, JoinGroup, request, route);
         }
         Ok((route, member.clone(), response))
     }
@@ -181,7 +182,7 @@ impl Session<'_> {
             protocol: Some("range".into()),
             assignments: assignments.collect(),
         };
-        Ok(route.ended(call!(self, route, SyncGroup, request).error, || Some(Success::Done))?.reply.is_ok())
+        Ok(route.ended(ask!(self, SyncGroup, request, route).error, || Some(Success::Done))?.reply.is_ok())
     }
 
     pub(super) async fn heartbeat(&self, client: usize, member: &Member, choice: u16) -> Result<Sent, Unknown> {
@@ -192,20 +193,19 @@ impl Session<'_> {
             member: member.id.as_str().into(),
             group_instance: instance(member),
         };
-        route.ended(call!(self, route, Heartbeat, request).error, || {
-            Some(Success::Members(vec![(member.clone(), true)]))
-        })
+        route
+            .ended(ask!(self, Heartbeat, request, route).error, || Some(Success::Members(vec![(member.clone(), true)])))
     }
 
     pub(super) async fn leave(&self, client: usize, member: &Member, choice: u16) -> Result<Sent, Unknown> {
         let route = self.member_route(client, member, ApiKey::LeaveGroup, 3, choice)?;
         let leaving =
             LeavingMember { member: member.id.as_str().into(), group_instance: instance(member), reason: None };
-        let result = call!(
+        let result = ask!(
             self,
-            route,
             LeaveGroup,
-            LeaveGroupRequest { group: self.group.clone(), members: LeavingMembers(vec![leaving]) }
+            LeaveGroupRequest { group: self.group.clone(), members: LeavingMembers(vec![leaving]) },
+            route
         );
         let of_member = if result.error.is_none() { result.members.first() } else { None };
         route.ended(of_member.map_or(result.error, |member| member.error), || Some(Success::Done))
@@ -241,7 +241,7 @@ impl Session<'_> {
             Protocol::Share => {
                 let request =
                     ShareGroupHeartbeatRequest { group, member: id, member_epoch, rack: None, subscribed_topics };
-                let result = call!(self, route, ShareGroupHeartbeat, request);
+                let result = ask!(self, ShareGroupHeartbeat, request, route);
                 (result.error, result.member_epoch)
             }
             Protocol::Streams => {
@@ -255,7 +255,7 @@ impl Session<'_> {
                     warmup: Some(Vec::new()),
                     ..StreamsGroupHeartbeatRequest::new(group, id, member_epoch)
                 };
-                let result = call!(self, route, StreamsGroupHeartbeat, request);
+                let result = ask!(self, StreamsGroupHeartbeat, request, route);
                 (result.error, result.member_epoch)
             }
             Protocol::Consumer | Protocol::Classic => {
@@ -271,7 +271,7 @@ impl Session<'_> {
                     server_assignor: None,
                     owned: Some(Vec::new()),
                 };
-                let result = call!(self, route, ConsumerGroupHeartbeat, request);
+                let result = ask!(self, ConsumerGroupHeartbeat, request, route);
                 (result.error, result.member_epoch)
             }
         };
@@ -310,7 +310,7 @@ impl Session<'_> {
                 topics: Some(vec![topic]),
             };
             let request = OffsetFetchRequest { groups: OffsetFetchGroups(vec![group]), require_stable };
-            let result = call!(self, route, OffsetFetch, request).groups.0.pop().ok_or(Unknown::NO_RESULT)?;
+            let result = ask!(self, OffsetFetch, request, route).groups.0.pop().ok_or(Unknown::NO_RESULT)?;
             // A share group has no offsets.
             if !matches!(result.error, E::None | E::GroupIdNotFound) {
                 return Err(Unknown(result.error));
@@ -336,7 +336,7 @@ impl Session<'_> {
             ($api:ident, $request:ident) => {{
                 let route = self.route(0, Role::GroupCoordinator, ApiKey::$api, 0..=i16::MAX, 0)?;
                 let request = $request { groups: vec![self.group.clone()], include_authorized_operations: false };
-                let group = call!(self, route, $api, request).groups.pop().ok_or(Unknown::NO_RESULT)?;
+                let group = ask!(self, $api, request, route).groups.pop().ok_or(Unknown::NO_RESULT)?;
                 Ok((group.error, group.state, group.members.iter().map(|one| one.member.to_string()).collect()))
             }};
         }

@@ -2,7 +2,8 @@
 
 use super::super::operations::Role;
 use super::super::steps::{Batch, Read, ReadLog, Record, Success};
-use super::session::{Sent, Session, Unknown, call};
+use super::session::{Sent, Session};
+use crate::client::{Unknown, ask};
 use broker_types::lean::LeanSet;
 use broker_types::{Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition};
 use broker_wire::messages::convert::{from_error_code, text, to_topic_name, to_uuid};
@@ -51,7 +52,7 @@ impl Session<'_> {
             .with_timeout_ms(TIMEOUT_MS)
             .with_topic_data(vec![topic]);
         let result =
-            call!(self, route, Produce, request).responses.pop().and_then(|mut topic| topic.partition_responses.pop());
+            ask!(self, Produce, request, route).responses.pop().and_then(|mut topic| topic.partition_responses.pop());
         let result = result.ok_or(Unknown::NO_RESULT)?;
         route.ended(from_error_code(result.error_code), || Some(Success::Offset(result.base_offset)))
     }
@@ -76,7 +77,7 @@ impl Session<'_> {
             topic.with_topic(to_topic_name(&self.topic))
         };
         let request = FetchRequest::default().with_isolation_level(is_committed.into()).with_topics(vec![topic]);
-        let result = call!(self, route, Fetch, request).responses.pop().and_then(|mut topic| topic.partitions.pop());
+        let result = ask!(self, Fetch, request, route).responses.pop().and_then(|mut topic| topic.partitions.pop());
         let result = result.ok_or(Unknown::NO_RESULT)?;
         route.ended(from_error_code(result.error_code), || consume(offset, is_committed, result).map(Success::Read))
     }
@@ -101,7 +102,7 @@ impl Session<'_> {
             timestamp: if is_latest { -1 } else { -2 },
         };
         let request = ListOffsetsRequest::one(-1, is_committed.into(), self.topic.clone(), wanted);
-        let result = call!(self, route, ListOffsets, request).topics.pop().and_then(|mut topic| topic.partitions.pop());
+        let result = ask!(self, ListOffsets, request, route).topics.pop().and_then(|mut topic| topic.partitions.pop());
         let result = result.ok_or(Unknown::NO_RESULT)?;
         route.ended(result.error, || Some(Success::Offset(result.offset?.0)))
     }
@@ -126,7 +127,7 @@ impl Session<'_> {
         let topic = DeleteRecordsTopic::default().with_name(to_topic_name(&self.topic)).with_partitions(vec![wanted]);
         let request = DeleteRecordsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
         let result =
-            call!(self, route, DeleteRecords, request).topics.pop().and_then(|mut topic| topic.partitions.pop());
+            ask!(self, DeleteRecords, request, route).topics.pop().and_then(|mut topic| topic.partitions.pop());
         let result = result.ok_or(Unknown::NO_RESULT)?;
         route.ended(from_error_code(result.error_code), || Some(Success::Offset(result.low_watermark)))
     }

@@ -11,7 +11,7 @@ mod transactions;
 
 use super::operations::{Drawn, MEMBERS};
 use crate::client::Caller;
-use broker_client::{Client, ClientConfig};
+use broker_client::Client;
 use broker_types::{NodeId, TopicName};
 use checker::{Answer, Call};
 use progress::{Progress, Stop};
@@ -42,7 +42,7 @@ pub(super) enum Ending {
 
 pub(super) struct Driver {
     pub(super) caller: Caller,
-    /// A broker serves one request of a connection at a time, so each concurrent request needs a client.
+    /// One client for each concurrent request.
     clients: [Client; MEMBERS],
     settings: Settings,
     /// Nothing else disturbs the cluster, so the sequences may restart brokers, and every wait must end.
@@ -56,11 +56,10 @@ pub(super) struct Driver {
 
 impl Driver {
     pub(super) fn new(caller: Caller) -> Self {
-        let config = ClientConfig { request_timeout: REQUEST_TIMEOUT, ..Caller::config(&caller.scene) };
         let is_black_box = caller.scene.shared.behavior().is_black_box();
         Driver {
             is_black_box,
-            clients: std::array::from_fn(|_| caller.scene.client_of(caller.env.clone(), config.clone())),
+            clients: std::array::from_fn(|_| caller.another_client(REQUEST_TIMEOUT)),
             settings: if is_black_box {
                 Settings::default()
             } else {

@@ -4,7 +4,8 @@ use super::super::model::{Model, Timing};
 use super::super::operations::{Drawn, Event, Operation};
 use super::super::steps::{Reply, Snapshot, Step, describe};
 use super::SETTLING;
-use super::session::{Sent, Session, Unknown};
+use super::session::{Sent, Session};
+use crate::client::Unknown;
 use broker_types::{MonoTime, NodeId};
 use futures_util::future::join;
 use std::time::Duration;
@@ -111,7 +112,7 @@ impl Progress {
                 Box::pin(session.cause(*event, &self.models[0].protocols())).await?
             }
             _ => {
-                let result = session.send(0, step, version).await;
+                let result = session.send_step(0, step, version).await;
                 self.note(step, result, "")?
             }
         };
@@ -134,9 +135,9 @@ impl Progress {
         let sent = session.now();
         let later = async {
             session.driver.caller.env.sleep(lead).await;
-            session.send(1, &second, second_version).await
+            session.send_step(1, &second, second_version).await
         };
-        let results = join(session.send(0, &first, first_version), later).await;
+        let results = join(session.send_step(0, &first, first_version), later).await;
         let first_reply = self.note(&first, results.0, "")?;
         let second_reply = self.note(&second, results.1, "meanwhile, ")?;
 

@@ -1,7 +1,8 @@
 //! Which broker has each role of a sequence. The nodes report that, or else their responses show it.
 
 use super::super::operations::{PARTITIONS, PRODUCERS, Role};
-use super::session::{Route, Session, Term, Unknown, call};
+use super::session::{Route, Session, Term};
+use crate::client::{Unknown, ask};
 use broker_core::coordinator::partition_of;
 use broker_types::{CoordinatorKind, ErrorCode as E, NodeId};
 use broker_wire::messages::convert::{text, to_topic_name};
@@ -97,7 +98,7 @@ impl Session<'_> {
     pub(super) async fn metadata(&self, broker: NodeId) -> Result<MetadataResponse, Unknown> {
         let topic = MetadataRequestTopic::default().with_name(Some(to_topic_name(&self.topic)));
         let request = MetadataRequest::default().with_allow_auto_topic_creation(false).with_topics(Some(vec![topic]));
-        Ok(call!(self, Route { client: 0, broker, api: ApiKey::Metadata, version: i16::MAX }, Metadata, request))
+        Ok(ask!(self, Metadata, request, Route { client: 0, broker, api: ApiKey::Metadata, version: i16::MAX }))
     }
 
     /// Asks for each coordinator of this sequence, which updates the view.
@@ -107,7 +108,7 @@ impl Session<'_> {
             let request = FindCoordinatorRequest::default()
                 .with_key(text(&name))
                 .with_key_type((kind == CoordinatorKind::Transaction).into());
-            call!(self, route, FindCoordinator, request);
+            ask!(self, FindCoordinator, request, route);
         }
         Ok(())
     }

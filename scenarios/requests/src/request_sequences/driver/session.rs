@@ -4,49 +4,21 @@ use super::super::model::Model;
 use super::super::operations::{PRODUCERS, Protocol, Role};
 use super::super::steps::{Reply, Snapshot, Step};
 use super::Driver;
+use crate::client::{Disruption, Unknown, ask};
 use broker_types::{ErrorCode as E, GroupId, LeaderEpoch, MonoTime, NodeId, TopicId, TopicName, Uuid};
 use broker_wire::api_versions::highest_common_version;
 use broker_wire::messages::convert::text;
 use broker_wire::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
 use broker_wire::{Request, Response};
-use std::fmt::{self, Display, Formatter};
+use reports::FaultKind;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// The errors after which a request has had no effect, and that pass by themselves.
-const RETRIED: [E; 4] =
-    [E::ConcurrentTransactions, E::CoordinatorLoadInProgress, E::NotEnoughReplicas, E::OffsetNotAvailable];
-/// How often a request is sent after such errors.
+/// How often a request is sent to a broker that is [busy](Disruption::Busy).
 const ATTEMPTS: u32 = 12;
-/// The errors that an election or a fault causes. Some of them leave the effect of the request unknown.
-const OF_FAULTS: [E; 8] = [
-    E::RequestTimedOut,
-    E::NetworkException,
-    E::NotController,
-    E::NotCoordinator,
-    E::CoordinatorNotAvailable,
-    E::NotLeaderOrFollower,
-    E::NotEnoughReplicasAfterAppend,
-    E::KafkaStorageError,
-];
-/// The words of the steps after which a sequence cannot know the brokers' clocks, settings or features.
-const UNTRACKED_STEPS: [&str; 6] =
-    ["clock-step", "clock-skew", "reconfigure", "transaction-version", "upgrade", "downgrade"];
-
-/// A request has no result that a sequence can judge.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Unknown(pub(super) E);
-
-impl Unknown {
-    /// For a response that lacks what its request has named.
-    pub(super) const NO_RESULT: Unknown = Unknown(E::UnknownServerError);
-}
-
-impl Display for Unknown {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0.name())
-    }
-}
+/// The steps after which a sequence cannot know the brokers' clocks, settings or versions.
+const UNTRACKED_STEPS: [FaultKind; 4] =
+    [FaultKind::ClockStep, FaultKind::ClockSkew, FaultKind::Reconfigure, FaultKind::Upgrade];
 
 /// A request with its result.
 pub(super) struct Sent {
@@ -72,24 +44,15 @@ impl Route {
         error: E,
         success: impl FnOnce() -> Option<super::super::steps::Success>,
     ) -> Result<Sent, Unknown> {
-        if OF_FAULTS.contains(&error) {
-            return Err(Unknown(error));
+        match Disruption::of(self.api, error) {
+            Some(Disruption::Fault) => return Err(Unknown(error)),
+            // `send_step` retries at a busy broker. A sequence begins only when all brokers have its topic.
+            Some(Disruption::Busy | Disruption::StaleMetadata) | None => {}
         }
         let reply = if error.is_none() { success().ok_or(E::UnknownServerError) } else { Err(error) };
         Ok(Sent { api: self.api, version: self.version, broker: self.broker, reply })
     }
 }
-
-/// Sends a request along a route, and evaluates to the response.
-macro_rules! call {
-    ($session:expr, $route:expr, $api:ident, $body:expr) => {
-        match $session.call($route, broker_wire::Request::$api($body)).await? {
-            broker_wire::Response::$api(response) => response,
-            _ => return Err($crate::request_sequences::driver::session::Unknown::NO_RESULT),
-        }
-    };
-}
-pub(super) use call;
 
 /// The time for which one broker has a role.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -135,14 +98,14 @@ impl<'a> Session<'a> {
     /// Creates the topic, and returns the model of the state before the first operation.
     pub(super) async fn begin(&mut self) -> Result<Model, Unknown> {
         let caller = &self.driver.caller;
-        if caller.scenario.actions().any(|action| UNTRACKED_STEPS.contains(&action.word())) {
+        if caller.has_step(&UNTRACKED_STEPS) {
             return Err(Unknown::NO_RESULT);
         }
         let route = Route { client: 0, broker: self.any_broker()?, api: ApiKey::ApiVersions, version: i16::MAX };
         let request = ApiVersionsRequest::default()
             .with_client_software_name(text("kafka-trial"))
             .with_client_software_version(text("1"));
-        self.versions = call!(self, route, ApiVersions, request);
+        self.versions = ask!(self, ApiVersions, request, route);
         let mut features = self.versions.finalized_features.iter();
         let can_bump_epochs =
             features.any(|feature| &*feature.name == "transaction.version" && feature.max_version_level >= 2);
@@ -159,20 +122,21 @@ impl<'a> Session<'a> {
     pub(super) async fn finish(&self) -> Result<(), Unknown> {
         for producer in (0..PRODUCERS).take_while(|_| !self.terms.is_empty()) {
             // A coordinator that this request does not reach aborts the transaction after its timeout.
-            let _ = self.send(0, &Step::InitProducer { producer, claim: None, bumps_epoch: false }, 0).await;
+            let _ = self.send_step(0, &Step::InitProducer { producer, claim: None, bumps_epoch: false }, 0).await;
         }
         self.delete_topic(&self.topic).await
     }
 
     /// Sends a step from the client with this index. `choice` selects its version.
-    pub(super) async fn send(&self, client: usize, step: &Step, choice: u16) -> Result<Sent, Unknown> {
+    pub(super) async fn send_step(&self, client: usize, step: &Step, choice: u16) -> Result<Sent, Unknown> {
         let mut attempt = 0;
         loop {
             let sent = Box::pin(self.send_once(client, step, choice)).await?;
             attempt += 1;
+            let is_busy = |error| Disruption::of(sent.api, error) == Some(Disruption::Busy);
             match sent.reply {
-                Err(error) if RETRIED.contains(&error) && attempt == ATTEMPTS => return Err(Unknown(error)),
-                Err(error) if RETRIED.contains(&error) => {
+                Err(error) if is_busy(error) && attempt == ATTEMPTS => return Err(Unknown(error)),
+                Err(error) if is_busy(error) => {
                     self.driver.caller.env.sleep(Duration::from_millis(1 << attempt)).await;
                 }
                 _ => return Ok(sent),
@@ -234,10 +198,8 @@ impl<'a> Session<'a> {
         Ok(snapshot)
     }
 
-    pub(super) async fn call(&self, route: Route, request: Request) -> Result<Response, Unknown> {
-        let server = u16::try_from(route.broker.0 - 1).map_err(|_| Unknown(E::BrokerNotAvailable))?;
-        let call = self.driver.clients[route.client].call(server, route.version, request);
-        Box::pin(call).await.map_err(|error| Unknown(error.code))
+    pub(super) async fn send(&self, route: Route, request: Request) -> Result<Response, Unknown> {
+        self.driver.caller.exchange(&self.driver.clients[route.client], route.broker, route.version, request).await
     }
 
     /// The route to the broker with a role. `choice` selects one of `versions` that the brokers have, from the newest

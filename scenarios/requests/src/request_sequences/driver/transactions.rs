@@ -2,7 +2,8 @@
 
 use super::super::operations::Role;
 use super::super::steps::{DescribedProducer, Identity, OffsetCommit, Step, Success, Target, Transactor};
-use super::session::{Route, Sent, Session, Unknown, call};
+use super::session::{Route, Sent, Session};
+use crate::client::{Unknown, ask};
 use broker_types::{CoordinatorKind, ErrorCode as E, Offset, ProducerEpoch, ProducerId};
 use broker_wire::messages::convert::{from_error_code, text, to_producer_id};
 use broker_wire::messages::transactions::{
@@ -48,7 +49,7 @@ impl Session<'_> {
     /// Gets the id of a producer without transactions.
     pub(super) async fn new_producer(&self) -> Result<Identity, Unknown> {
         let route = Route { client: 0, broker: self.any_broker()?, api: ApiKey::InitProducerId, version: i16::MAX };
-        let result = call!(self, route, InitProducerId, InitProducerIdRequest::default().with_transactional_id(None));
+        let result = ask!(self, InitProducerId, InitProducerIdRequest::default().with_transactional_id(None), route);
         match from_error_code(result.error_code) {
             E::None => Ok(Identity { id: result.producer_id.0, epoch: result.producer_epoch }),
             error => Err(Unknown(error)),
@@ -75,7 +76,7 @@ impl Session<'_> {
             .with_transaction_timeout_ms(self.driver.settings.transaction_timeout().as_millis() as i32)
             .with_producer_id(to_producer_id(claim.map(|claim| ProducerId(claim.id))))
             .with_producer_epoch(claim.map_or(-1, |claim| claim.epoch));
-        let result = call!(self, route, InitProducerId, request);
+        let result = ask!(self, InitProducerId, request, route);
         let identity = Identity { id: result.producer_id.0, epoch: result.producer_epoch };
         route.ended(from_error_code(result.error_code), || Some(Success::Identity(identity)))
     }
@@ -95,7 +96,7 @@ impl Session<'_> {
             let route = self.route(client, role, ApiKey::AddOffsetsToTxn, 0..=i16::MAX, choice)?;
             let request =
                 AddOffsetsToTxnRequest { transactional_id, producer_id, producer_epoch, group: self.group.clone() };
-            return route.ended(call!(self, route, AddOffsetsToTxn, request).error, || Some(Success::Done));
+            return route.ended(ask!(self, AddOffsetsToTxn, request, route).error, || Some(Success::Done));
         };
 
         let route = self.route(client, role, ApiKey::AddPartitionsToTxn, 0..=CLIENT_ADDS, choice)?;
@@ -103,7 +104,7 @@ impl Session<'_> {
         let transaction =
             AddPartitionsToTxnTransaction { transactional_id, producer_id, producer_epoch, verify_only: false, topics };
         let request = AddPartitionsToTxnRequest { transactions: AddPartitionsToTxnTransactions(vec![transaction]) };
-        let result = call!(self, route, AddPartitionsToTxn, request)
+        let result = ask!(self, AddPartitionsToTxn, request, route)
             .results
             .0
             .pop()
@@ -126,7 +127,7 @@ impl Session<'_> {
             producer_epoch: ProducerEpoch(transactor.identity.epoch),
             commit,
         };
-        let result = call!(self, route, EndTxn, request);
+        let result = ask!(self, EndTxn, request, route);
         route.ended(result.error, || {
             if !transactor.bumps_epoch {
                 return Some(Success::Done);
@@ -161,7 +162,7 @@ impl Session<'_> {
             group_instance: member.and_then(|member| member.instance.as_deref()).map(Into::into),
             topics: vec![TxnOffsetCommitTopic { topic: self.topic.clone(), partitions: offsets.collect() }],
         };
-        let topics = call!(self, route, TxnOffsetCommit, request).topics;
+        let topics = ask!(self, TxnOffsetCommit, request, route).topics;
         let result =
             topics.iter().flat_map(|topic| &topic.partitions).find(|result| result.partition == commit.partition);
         route.ended(result.ok_or(Unknown::NO_RESULT)?.error, || Some(Success::Done))
@@ -173,7 +174,7 @@ impl Session<'_> {
             self.route(0, Role::TransactionCoordinator(producer), ApiKey::DescribeTransactions, 0..=i16::MAX, 0)?;
         let request =
             DescribeTransactionsRequest { transactional_ids: vec![self.transactional_id(producer).as_str().into()] };
-        let found = call!(self, route, DescribeTransactions, request).transactions.pop().ok_or(Unknown::NO_RESULT)?;
+        let found = ask!(self, DescribeTransactions, request, route).transactions.pop().ok_or(Unknown::NO_RESULT)?;
         match found.error {
             E::TransactionalIdNotFound => return Ok(None),
             E::None if found.state.starts_with("Prepare") => return Err(Unknown(E::ConcurrentTransactions)),
