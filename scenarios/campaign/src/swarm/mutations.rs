@@ -3,22 +3,23 @@
 use super::random::Dice;
 use super::safety::{DESTROY_DISKS, Safety};
 use super::{faults, grammar};
+use reports::FaultKind as K;
 use scenarios_file::{Action, Allowed, Scenario, Trigger};
 
 /// Faults that keep a draw within its safety, whatever else it has.
-const PLAIN: [&str; 12] = [
-    "crash",
-    "crash",
-    "power-loss",
-    "power-loss",
-    "shutdown",
-    "pause",
-    "isolate",
-    "partition",
-    "slow-disk",
-    "drop-response",
-    "delay-request",
-    "elect-leader",
+const PLAIN: [K; 12] = [
+    K::Crash,
+    K::Crash,
+    K::PowerLoss,
+    K::PowerLoss,
+    K::Shutdown,
+    K::Pause,
+    K::Isolate,
+    K::Partition,
+    K::SlowDisk,
+    K::DropResponse,
+    K::DelayRequest,
+    K::ElectLeader,
 ];
 /// Variants of variants do not grow beyond this number of steps.
 const MAX_STEPS: usize = 40;
@@ -59,7 +60,7 @@ pub(crate) fn without_story(written: &Scenario) -> Scenario {
 /// Otherwise its author may have timed the faults so that committed metadata survives, or so that the disks suffice.
 fn is_robust(scenario: &Scenario) -> bool {
     let is_delicate = |action: Action| {
-        DESTROY_DISKS.contains(&action.word()) || ["reconfigure", "limit-files"].contains(&action.word())
+        DESTROY_DISKS.contains(&action.kind()) || [K::Reconfigure, K::LimitFiles].contains(&action.kind())
     };
     !scenario.actions().any(is_delicate)
         && scenario.disk.capacity.is_none()
@@ -80,7 +81,7 @@ fn add_fault(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
 }
 
 fn plain_step(scenario: &Scenario, dice: &mut Dice) -> Option<usize> {
-    dice.pick((0..scenario.steps.len()).filter(|index| PLAIN.contains(&scenario.steps[*index].action.word())))
+    dice.pick((0..scenario.steps.len()).filter(|index| PLAIN.contains(&scenario.steps[*index].action.kind())))
 }
 
 fn move_fault(scenario: &mut Scenario, dice: &mut Dice) {

@@ -13,6 +13,7 @@
 //! members with different assignors, and transactional ids that expire during each rebalance.
 
 use super::random::Dice;
+use reports::FaultKind as K;
 use scenarios_file::{Acks, Action, Cluster, Cost, Scenario, Target, Workload};
 
 /// The reason why a draw cannot lose an acknowledged record.
@@ -31,9 +32,9 @@ pub(crate) enum Safety {
 pub(super) const VICTIM: Target = Target::Broker(1);
 
 /// Faults that destroy data which was synced.
-pub(super) const DESTROY_DISKS: [&str; 3] = ["wipe", "bit-rot", "damage-file"];
+pub(super) const DESTROY_DISKS: [K; 3] = [K::Wipe, K::BitRot, K::DamageFile];
 /// Faults that take a node away, and leave its process running.
-const KEEP_PROCESSES: [&str; 3] = ["pause", "partition", "isolate"];
+const KEEP_PROCESSES: [K; 3] = [K::Pause, K::Partition, K::Isolate];
 
 impl Safety {
     pub(super) fn draw(dice: &mut Dice) -> Self {
@@ -82,16 +83,16 @@ impl Safety {
             Action::SetTransactionVersion(_) | Action::DeleteRecords(_) | Action::DeleteTopic(_) => true,
             _ => false,
         };
-        let (word, cost) = (action.word(), action.cost());
+        let (kind, cost) = (action.kind(), action.cost());
         (!gives_up_guarantees || self.allows_losses())
-            && action.targets_mut().iter().all(|target| self.permits_fault(word, cost, target, cluster))
+            && action.targets_mut().iter().all(|target| self.permits_fault(kind, cost, target, cluster))
     }
 
-    fn permits_fault(self, word: &str, cost: Cost, target: &Target, cluster: &Cluster) -> bool {
+    fn permits_fault(self, kind: K, cost: Cost, target: &Target, cluster: &Cluster) -> bool {
         let is_controller = matches!(target, Target::Controller(_) | Target::AnyController | Target::ActiveController);
         let is_mixed = cluster.is_combined()
             || matches!(target, Target::AnyNode | Target::All | Target::Rack(_) | Target::EventNode);
-        let destroys_disk = DESTROY_DISKS.contains(&word);
+        let destroys_disk = DESTROY_DISKS.contains(&kind);
         // No draw may lose committed metadata, so at most one voter of at least three loses its disk.
         let is_spare_voter = cluster.controller_ids().count() >= 3 && [VICTIM, Target::Controller(1)].contains(target);
         if destroys_disk && (is_controller || is_mixed) && !is_spare_voter {
@@ -101,7 +102,7 @@ impl Safety {
             _ if is_controller && !is_mixed => true,
             Safety::KeptPages => cost != Cost::NodesAndPages && !destroys_disk,
             Safety::Flushed => !destroys_disk,
-            Safety::OneVictim => cost == Cost::Nothing || KEEP_PROCESSES.contains(&word) || *target == VICTIM,
+            Safety::OneVictim => cost == Cost::Nothing || KEEP_PROCESSES.contains(&kind) || *target == VICTIM,
             Safety::None => true,
         }
     }

@@ -127,9 +127,9 @@ fn each_corner_has_its_fault_and_the_turns_reach_all() {
         let has_fields =
             |line: &str| corner.fields.iter().all(|(name, value)| line.contains(&format!("{name} = {value}")));
         assert!(
-            text.lines().any(|line| line.starts_with(corner.word) && has_fields(line)),
+            text.lines().any(|line| line.starts_with(corner.kind.word()) && has_fields(line)),
             "{} {:?}",
-            corner.word,
+            corner.kind,
             corner.fields
         );
         seen.insert(turn * STRIDE % CORNERS.len());

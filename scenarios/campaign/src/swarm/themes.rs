@@ -3,6 +3,7 @@
 use super::random::Dice;
 use super::safety::Safety;
 
+use reports::FaultKind;
 use scenarios_file::{ConfigValue, Scenario, SimDuration, Topic};
 use serde::Deserialize;
 use std::sync::LazyLock;
@@ -38,7 +39,7 @@ pub(crate) struct Theme {
     /// The names of [`super::faults::sequences`]. The first is in each draw, and the others are in half of them.
     pub protocols: Vec<String>,
     /// Further steps, each in a third of the draws.
-    pub faults: Vec<String>,
+    pub faults: Vec<FaultKind>,
     /// The APIs between nodes that it provokes.
     pub requests: Vec<String>,
     /// Rare faults. Each combination of the values in one table is a corner.

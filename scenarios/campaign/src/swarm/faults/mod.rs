@@ -16,35 +16,26 @@ use super::random::Dice;
 use super::safety::{Safety, VICTIM};
 use super::themes::Theme;
 use broker_types::Mark;
+use reports::{Effect, FaultKind as K};
 use scenarios_file::{
     Action, AlterConfig, DamageFile, EventKind, NemesisRule, NodeChange, NodeDown, PartitionOnly, Scenario, Step,
     Target, Trigger,
 };
 use scenarios_runner::faults::nemesis::Origin;
 
-/// How often the faults whose words contain this text are on, in percent. Races need changes of leaders and members most.
-const CHANCES: &[(&str, u64)] = &[
-    ("-client", 25),
-    ("-group", 25),
-    ("-producer", 12),
-    ("alter-config", 15),
-    ("delete-", 15),
-    ("cancel-", 10),
-    ("reassign", 25),
-    ("add-voter", 4),
-    ("add-broker", 2),
-    ("damage-file", 45),
-    ("reconfigure", 20),
-    ("crash", 30),
-    ("power-loss", 40),
-    ("pause", 20),
-    ("add-partitions", 8),
-    ("partition", 30),
-    ("shutdown", 15),
-    ("delay-", 30),
-    ("drop-", 20),
-    ("clock-", 4),
-    ("-error", 4),
+/// The share of draws that have each of these faults, in percent. Races need changes of leaders and members most.
+const CHANCES: &[(&[K], u64)] = &[
+    (&[K::DamageFile], 45),
+    (&[K::PowerLoss], 40),
+    (&[K::Crash, K::Partition, K::DelayRequest, K::DelayResponse], 30),
+    (&[K::PauseClient, K::CrashClient, K::JoinGroup, K::LeaveGroup, K::Reassign], 25),
+    (&[K::Pause, K::Reconfigure, K::DropRequest, K::DropResponse], 20),
+    (&[K::Shutdown, K::AlterConfig, K::DeleteTopic, K::DeleteRecords], 15),
+    (&[K::RestartProducer, K::PauseProducer, K::CrashProducer], 12),
+    (&[K::CancelReassignment], 10),
+    (&[K::ClockSkew, K::ClockStep, K::ClockDrift, K::ClockFreeze], 4),
+    (&[K::ReadError, K::WriteError, K::SyncError, K::AddVoter], 4),
+    (&[K::AddBroker], 2),
 ];
 const OTHER_CHANCE: u64 = 8;
 const THEME_CHANCE: u64 = 33;
@@ -55,21 +46,21 @@ const QUIET_START_MS: u64 = 1000;
 pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, theme: Option<&Theme>) {
     let nemeses = grammar::nemeses();
     let steps =
-        theme.map_or_else(grammar::steps, |theme| theme.faults.iter().map(|name| grammar::step(name)).collect());
+        theme.map_or_else(grammar::steps, |theme| theme.faults.iter().map(|kind| grammar::step(*kind)).collect());
     for step in steps {
-        let chance = CHANCES.iter().find(|(part, _)| step.name.contains(part));
-        let chance = match (scenario.cluster.log_dirs, step.name) {
+        let chance = CHANCES.iter().find(|(kinds, _)| kinds.contains(&step.kind));
+        let chance = match (scenario.cluster.log_dirs, step.kind) {
             _ if theme.is_some() => THEME_CHANCE,
-            (1, "move-replicas") => 0,
-            _ if scenarios_file::STORE_ACTIONS.contains(&step.name) => continue,
-            (2.., "move-replicas") => 60,
-            (2.., "write-error" | "sync-error" | "full-disk" | "wipe") => 25,
+            (1, K::MoveReplicas) => 0,
+            _ if step.kind.effect() == Effect::HitsStore => continue,
+            (2.., K::MoveReplicas) => 60,
+            (2.., K::WriteError | K::SyncError | K::FullDisk | K::Wipe) => 25,
             _ => chance.map_or(OTHER_CHANCE, |(_, chance)| *chance),
         };
         if !dice.percent(chance) {
             continue;
         }
-        match nemeses.iter().find(|nemesis| nemesis.name == step.name).filter(|_| dice.percent(50)) {
+        match nemeses.iter().find(|nemesis| nemesis.kind == step.kind).filter(|_| dice.percent(50)) {
             Some(nemesis) => add_fault(scenario, *nemesis, "", &[], dice, safety),
             None => {
                 for _ in 0..dice.of([1, 1, 2, 3]) {
@@ -99,7 +90,7 @@ fn keep_a_majority(scenario: &mut Scenario) {
         other => scenario.cluster.is_combined() && *other == VICTIM,
     };
     let in_steps = scenario.steps.iter().any(|step| matches!(&step.action, Action::Wipe(NodeDown { node, .. }) | Action::DamageFile(DamageFile { node, .. }) if is_voter(node)));
-    let mut pools = scenario.nemesis.iter().map(|rule| rule.pool()).filter(|pool| pool.word == "wipe");
+    let mut pools = scenario.nemesis.iter().filter(|rule| matches!(rule, NemesisRule::Wipe(_))).map(NemesisRule::pool);
     if in_steps || pools.any(|pool| pool.nodes.0.iter().any(is_voter)) {
         let mut spares = 3..scenario.cluster.controller_ids().count();
         scenario.steps.retain(|step| !matches!(step.action, Action::RemoveVoter(_)) || spares.next().is_some());
@@ -110,7 +101,7 @@ fn keep_a_majority(scenario: &mut Scenario) {
 /// A voter reports its new address to a leader, so the others must be a majority that can reach each other.
 fn keep_voters_reachable(scenario: &mut Scenario) {
     let may_lose_voter =
-        scenario.actions().any(|action| ["wipe", "damage-file", "remove-voter"].contains(&action.word()));
+        scenario.actions().any(|action| matches!(action.kind(), K::Wipe | K::DamageFile | K::RemoveVoter));
     let mut has_spare = scenario.cluster.controller_ids().count() >= 3
         && !may_lose_voter
         && scenario.run.heal == scenarios_file::Heal::All;
@@ -129,7 +120,7 @@ fn keep_voters_reachable(scenario: &mut Scenario) {
 /// Adds nothing if the scenario has no use for this word, such as a fault of groups without a group.
 pub(super) fn add_fault(
     scenario: &mut Scenario,
-    word: Word,
+    word: Word<K>,
     head: &str,
     fixed: &[(&'static str, toml::Value)],
     dice: &mut Dice,
@@ -145,24 +136,25 @@ pub(super) fn add_fault(
     };
     let first = (head.contains("\non = ") && dice.percent(70)).then_some(Target::EventNode);
     let mut fixed = fixed.to_vec();
-    let is_of_disk = ["-disk", "-syncs", "-error", "bit-rot", "wipe"].iter().any(|end| word.name.ends_with(end));
+    let is_of_disk = word.kind == K::Wipe
+        || matches!(word.kind.effect(), Effect::SlowsDisk | Effect::StallsDisk | Effect::FailsDisk);
     if is_of_disk && scenario.cluster.log_dirs > 1 && dice.percent(80) {
         // Without the first one, which has the metadata log, the broker stops.
         fixed.push(("directory", dice.of([1, 2, 2, 2, 3, 3]).min(scenario.cluster.log_dirs).into()));
     }
-    if (word.name.contains("reassign") || word.name == "move-replicas") && dice.percent(35) {
+    if matches!(word.kind, K::Reassign | K::CancelReassignment | K::MoveReplicas) && dice.percent(35) {
         fixed.extend(
             super::grammar::targets::coordinators_partition(scenario, dice)
                 .map(|partition| ("partition", partition.to_string().into())),
         );
     }
-    let first = match word.name {
-        "add-broker" | "remove-broker" => dice.pick(1..=scenario.cluster.brokers).map(Target::Broker),
-        "add-voter" => Some(Target::AnyController),
-        "remove-voter" => Some(dice.of([&Target::AnyController, &Target::ActiveController]).clone()),
+    let first = match word.kind {
+        K::AddBroker | K::RemoveBroker => dice.pick(1..=scenario.cluster.brokers).map(Target::Broker),
+        K::AddVoter => Some(Target::AnyController),
+        K::RemoveVoter => Some(dice.of([&Target::AnyController, &Target::ActiveController]).clone()),
         _ => first,
     };
-    if word.name.ends_with("-broker") || word.name == "add-voter" {
+    if matches!(word.kind, K::AddBroker | K::RemoveBroker | K::AddVoter) {
         fixed.retain(|(name, _)| *name != "node");
     }
     let drawn = [first, Some(VICTIM)].into_iter().find_map(|node| {
@@ -189,7 +181,7 @@ pub(super) fn add_fault(
             step.and_then(|step| opposite_after(scenario, step, dice).or_else(|| cancel_after(scenario, step, dice)));
         scenario.steps.extend(undo);
         // The draw was read without the settings, which a change of one can contradict.
-        let changes_settings = matches!(word.name, "alter-config" | "create-topic" | "delete-topic");
+        let changes_settings = matches!(word.kind, K::AlterConfig | K::CreateTopic | K::DeleteTopic);
         if changes_settings && scenarios_file::check_supported(super::NAME, "", scenario).is_err() {
             scenario.steps.truncate(before);
         }

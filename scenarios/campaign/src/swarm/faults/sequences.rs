@@ -8,6 +8,7 @@ use crate::swarm::grammar::targets;
 use crate::swarm::random::Dice;
 use crate::swarm::safety::Safety;
 use crate::swarm::themes::Theme;
+use reports::FaultKind as K;
 use scenarios_file::{Scenario, Target};
 use toml::Value;
 
@@ -17,17 +18,17 @@ struct Protocol {
     /// The node at which it starts; `None` if the scenario does not use the protocol.
     node: fn(&Scenario, &mut Dice) -> Option<Target>,
     /// The steps that start it.
-    causes: &'static [&'static str],
+    causes: &'static [K],
     /// What nodes report while it runs.
     events: &'static [&'static str],
     requests: &'static [&'static str],
     /// Steps that change its state from outside.
-    changes: &'static [&'static str],
+    changes: &'static [K],
 }
 
-const OUTAGES: &[&str] = &["crash", "shutdown", "isolate", "pause", "power-loss"];
-const TOPIC_CHANGES: &[&str] = &["delete-topic", "delete-records", "add-partitions"];
-const MEMBER_CHANGES: &[&str] = &["join-group", "restart-consumer", "pause-client", "pause-client", "crash-client"];
+const OUTAGES: &[K] = &[K::Crash, K::Shutdown, K::Isolate, K::Pause, K::PowerLoss];
+const TOPIC_CHANGES: &[K] = &[K::DeleteTopic, K::DeleteRecords, K::AddPartitions];
+const MEMBER_CHANGES: &[K] = &[K::JoinGroup, K::RestartConsumer, K::PauseClient, K::PauseClient, K::CrashClient];
 
 const PROTOCOLS: &[Protocol] = &[
     // The quorum elects a leader.
@@ -52,7 +53,7 @@ const PROTOCOLS: &[Protocol] = &[
     Protocol {
         name: "isr",
         node: |scenario, dice| dice.pick(1..=scenario.cluster.brokers).map(Target::Broker),
-        causes: &["crash", "shutdown", "shutdown", "power-loss"],
+        causes: &[K::Crash, K::Shutdown, K::Shutdown, K::PowerLoss],
         events: &["log-loaded", "isr-proposed"],
         requests: &["AlterPartition"],
         changes: TOPIC_CHANGES,
@@ -70,10 +71,10 @@ const PROTOCOLS: &[Protocol] = &[
     Protocol {
         name: "move",
         node: |scenario, dice| targets::partition(scenario, dice).map(Target::Leader),
-        causes: &["reassign"],
+        causes: &[K::Reassign],
         events: &["log-loaded", "isr-proposed", "replica-removed"],
         requests: &["AlterPartition", "Fetch"],
-        changes: &["reassign", "cancel-reassignment", "crash", "isolate"],
+        changes: &[K::Reassign, K::CancelReassignment, K::Crash, K::Isolate],
     },
     // The voters change.
     Protocol {
@@ -82,10 +83,10 @@ const PROTOCOLS: &[Protocol] = &[
             let has_spare = scenario.cluster.controller_ids().count() > 1;
             has_spare.then(|| dice.of([&Target::ActiveController, &Target::AnyController]).clone())
         },
-        causes: &["remove-voter"],
+        causes: &[K::RemoveVoter],
         events: &["quorum-voters"],
         requests: &["Vote", "BeginQuorumEpoch", "EndQuorumEpoch"],
-        changes: &["remove-voter", "add-voter", "isolate", "crash"],
+        changes: &[K::RemoveVoter, K::AddVoter, K::Isolate, K::Crash],
     },
     // A log is cleaned up.
     Protocol {
@@ -94,7 +95,7 @@ const PROTOCOLS: &[Protocol] = &[
             let is_on = scenario.cluster.config.contains_key("log.cleaner.backoff.ms");
             targets::partition(scenario, dice).filter(|_| is_on).map(Target::Leader)
         },
-        causes: &["slow-disk", "isolate", "pause", "full-disk", "stall-syncs"],
+        causes: &[K::SlowDisk, K::Isolate, K::Pause, K::FullDisk, K::StallSyncs],
         events: &["cleaned", "cleaned", "expired", "segments-deleted"],
         requests: &["Fetch", "EndTxn"],
         changes: OUTAGES,
@@ -121,16 +122,16 @@ const PROTOCOLS: &[Protocol] = &[
     Protocol {
         name: "assignment",
         node: |scenario, dice| targets::group(scenario, dice).map(Target::GroupCoordinator),
-        causes: &["join-group"],
+        causes: &[K::JoinGroup],
         events: &["member-changed"],
         requests: &["SyncGroup"],
-        changes: &["crash-client", "crash-client", "restart-consumer", "pause-client"],
+        changes: &[K::CrashClient, K::CrashClient, K::RestartConsumer, K::PauseClient],
     },
     // A transaction is interrupted.
     Protocol {
         name: "transaction",
         node: targets::transaction_coordinator,
-        causes: &["pause-producer", "restart-producer", "pause-client", "isolate", "pause"],
+        causes: &[K::PauseProducer, K::RestartProducer, K::PauseClient, K::Isolate, K::Pause],
         events: &["transaction-marker", "transaction-changed"],
         requests: &["EndTxn", "EndTxn", "Produce", "TxnOffsetCommit"],
         changes: OUTAGES,
@@ -185,23 +186,23 @@ pub(crate) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, them
 
 /// No fault, a short one with a long calm after it, or one that outlasts the timeouts of nodes.
 pub(crate) fn add_one_fault(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
-    const LASTING: &[&str] = &[
-        "crash",
-        "power-loss",
-        "shutdown",
-        "pause",
-        "isolate",
-        "partition",
-        "slow-link",
-        "stall-disk",
-        "stall-syncs",
-        "full-disk",
-        "read-error",
-        "write-error",
-        "pause-client",
-        "crash-client",
-        "pause-producer",
-        "crash-producer",
+    const LASTING: &[K] = &[
+        K::Crash,
+        K::PowerLoss,
+        K::Shutdown,
+        K::Pause,
+        K::Isolate,
+        K::Partition,
+        K::SlowLink,
+        K::StallDisk,
+        K::StallSyncs,
+        K::FullDisk,
+        K::ReadError,
+        K::WriteError,
+        K::PauseClient,
+        K::CrashClient,
+        K::PauseProducer,
+        K::CrashProducer,
     ];
     let (start, end) = (dice.between(2000, 12_000), scenario.run.duration.0.as_millis() as u64);
     let Some(length) = dice.of([None, Some(1000), Some(12_000), Some(end - 15_000), Some(end - 15_000)]) else {
@@ -252,7 +253,7 @@ impl Episodes<'_> {
         }
         self.at(start, protocol.causes, &node, length, None);
         // Operators can ask for two changes of the voters at once.
-        if protocol.causes == ["remove-voter"] && self.dice.percent(40) {
+        if protocol.causes == [K::RemoveVoter] && self.dice.percent(40) {
             self.at(start, protocol.causes, &Target::AnyController, length, None);
         }
         for _ in 0..self.dice.of([0, 1, 2, 3]) {
@@ -263,7 +264,7 @@ impl Episodes<'_> {
         // An operator hands the leadership back.
         if matches!(node, Target::Leader(_)) && self.dice.percent(70) {
             let back = start + length + self.dice.spread(500, 8000);
-            self.at(back, &["elect-leader"], &node, length, None);
+            self.at(back, &[K::ElectLeader], &node, length, None);
         }
         // It starts again, perhaps before it has ended.
         let mut again = start;
@@ -275,18 +276,18 @@ impl Episodes<'_> {
             let Some(event) = self.dice.pick(protocol.events) else { return };
             let trigger = format!("on = {{ event = '{event}', nth = {} }}", self.dice.spread(1, 3));
             let down = self.dice.spread(100, end / 4);
-            self.step(&trigger, &["power-loss", "power-loss", "crash", "isolate"], &Target::EventNode, down, None);
+            self.step(&trigger, &[K::PowerLoss, K::PowerLoss, K::Crash, K::Isolate], &Target::EventNode, down, None);
         }
     }
 
     /// Hits several requests in a row: those of other clients, or the retries of the first.
     fn disturb_requests(&mut self, protocol: &Protocol, start: u64) {
         let Some(api) = self.dice.pick(protocol.requests) else { return };
-        let word = self.dice.of(["delay-request", "delay-request", "delay-response", "drop-response"]);
+        let kind = self.dice.of([K::DelayRequest, K::DelayRequest, K::DelayResponse, K::DropResponse]);
         let end = self.end();
         let by = self.dice.between(end / 8, end * 2 / 3);
         for nth in 1..=self.dice.of([1, 2, 4, 6]) {
-            self.at(start, &[word], &Target::All, by, Some((api, nth)));
+            self.at(start, &[kind], &Target::All, by, Some((api, nth)));
         }
     }
 
@@ -296,7 +297,7 @@ impl Episodes<'_> {
         let nth = self.dice.spread(1, if file.is_empty() { 60 } else { 8 });
         let trigger = format!("on = {{ event = 'disk-{event}', file = '{file}', nth = {nth} }}");
         let down = self.dice.spread(100, 3000);
-        self.step(&trigger, &["power-loss", "power-loss", "crash"], &Target::EventNode, down, None);
+        self.step(&trigger, &[K::PowerLoss, K::PowerLoss, K::Crash], &Target::EventNode, down, None);
     }
 
     /// A broker misses an operation and its opposite, so the metadata looks as before.
@@ -304,12 +305,12 @@ impl Episodes<'_> {
         let (end, brokers) = (self.end(), self.scenario.cluster.brokers.min(3));
         let Some(partition) = targets::partition(self.scenario, self.dice).filter(|_| brokers == 3) else { return };
         let start = self.dice.between(end / 8, end / 4);
-        self.at(start, &["shutdown"], &Target::Broker(1), end * 3 / 5, None);
+        self.at(start, &[K::Shutdown], &Target::Broker(1), end * 3 / 5, None);
         if self.safety.allows_losses() && self.dice.percent(25) {
             // The topic is created again.
-            return self.at(start + end / 20, &["delete-topic"], &Target::AnyBroker, 0, None);
+            return self.at(start + end / 20, &[K::DeleteTopic], &Target::AnyBroker, 0, None);
         }
-        let word = grammar::step("reassign");
+        let word = grammar::step(K::Reassign);
         for (at, first) in [(start + end / 20, 2), (start + end / 2, 1)] {
             let replicas: Vec<_> = (first..=brokers).map(|number| Target::Broker(number).to_string()).collect();
             let fixed = [("partition", partition.to_string().into()), ("replicas", replicas.into())];
@@ -331,24 +332,24 @@ impl Episodes<'_> {
         }
         for _ in 0..self.dice.of([0, 4, 8, 8]) {
             let trigger = super::trigger(self.scenario, self.dice);
-            self.step(&trigger, &["clock-step"], &Target::All, 61_000, None);
+            self.step(&trigger, &[K::ClockStep], &Target::All, 61_000, None);
         }
     }
 
-    fn at(&mut self, at: u64, words: &[&str], node: &Target, length: u64, request: Option<(&str, i64)>) {
+    fn at(&mut self, at: u64, kinds: &[K], node: &Target, length: u64, request: Option<(&str, i64)>) {
         if at < self.end() {
-            self.step(&format!("at = '{at}ms'"), words, node, length, request);
+            self.step(&format!("at = '{at}ms'"), kinds, node, length, request);
         }
     }
 
-    /// Adds one of `words`. Tries again if the scenario or its safety does not allow the one that was drawn.
-    fn step(&mut self, trigger: &str, words: &[&str], node: &Target, length: u64, request: Option<(&str, i64)>) {
+    /// Adds one of `kinds`. Tries again if the scenario or its safety does not allow the one that was drawn.
+    fn step(&mut self, trigger: &str, kinds: &[K], node: &Target, length: u64, request: Option<(&str, i64)>) {
         let mut fixed = vec![("node", node.to_string().into())];
         fixed.extend(["for", "down", "by"].map(|field| (field, millis(length))));
         fixed.extend(request.into_iter().flat_map(|(api, nth)| [("api", api.into()), ("nth", nth.into())]));
         let (head, before) = (format!("required = false\n{trigger}"), self.scenario.steps.len());
-        for _ in 0..words.len().min(2) {
-            let word = self.dice.pick(words).map(|name| grammar::step(name));
+        for _ in 0..kinds.len().min(2) {
+            let word = self.dice.pick(kinds).map(|kind| grammar::step(*kind));
             if let Some(word) = word.filter(|_| self.scenario.steps.len() == before) {
                 super::add_fault(self.scenario, word, &head, &fixed, self.dice, self.safety);
             }
@@ -366,8 +367,8 @@ mod tests {
     fn protocols_name_only_steps_events_and_requests_that_exist() {
         let steps = grammar::steps();
         for Protocol { causes, events, requests, changes, .. } in PROTOCOLS {
-            for name in causes.iter().chain(*changes) {
-                assert!(steps.iter().any(|step| step.name == *name), "{name}");
+            for kind in causes.iter().chain(*changes) {
+                assert!(steps.iter().any(|step| step.kind == *kind), "{kind}");
             }
             assert!(events.iter().all(|event| event.parse::<EventKind>().is_ok()), "{events:?}");
             assert!(requests.iter().all(|api| api.parse::<Api>().is_ok()), "{requests:?}");

@@ -3,6 +3,7 @@
 use crate::swarm::cluster::cleanup::set;
 use crate::swarm::safety::Safety;
 use crate::swarm::{Dice, faults, grammar};
+use reports::FaultKind as K;
 use scenarios_file::{GroupProtocol, Scenario};
 
 pub(crate) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, is_calm: bool) {
@@ -52,13 +53,13 @@ pub(crate) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, is_c
 fn add_faults(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
     let topic = scenario.share_groups().next().map(|share| share.topic.clone()).unwrap_or_default();
     for word in grammar::steps() {
-        let fixed = match word.name {
-            "drop-request" | "drop-response" | "delay-request" | "delay-response" => {
+        let fixed = match word.kind {
+            K::DropRequest | K::DropResponse | K::DelayRequest | K::DelayResponse => {
                 let rare =
                     dice.of(["ShareFetch", "ShareAcknowledge", "ReadShareGroupState", "InitializeShareGroupState"]);
                 vec![("api", dice.of(["WriteShareGroupState", rare]).into()), ("node", "all".into())]
             }
-            "reassign" | "elect-leader" | "add-partitions" | "delete-records" => {
+            K::Reassign | K::ElectLeader | K::AddPartitions | K::DeleteRecords => {
                 vec![("topic", topic.clone().into())]
             }
             _ => continue,

@@ -4,7 +4,8 @@ use crate::swarm::cluster::cleanup::set;
 use crate::swarm::random::Dice;
 use crate::swarm::safety::{DESTROY_DISKS, Safety, VICTIM};
 use crate::swarm::{faults, grammar};
-use scenarios_file::{Action, AlterConfig, Config, Heal, STORE_ACTIONS, Scenario, Step, Trigger, Workload};
+use reports::{Effect, FaultKind as K};
+use scenarios_file::{Action, AlterConfig, Config, Heal, Scenario, Step, Trigger, Workload};
 use scenarios_runner::partition_rules::may_be_compacted;
 use std::time::Duration;
 
@@ -47,7 +48,7 @@ pub(crate) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, is_c
     }
     if safety.allows_losses() {
         // As for the metadata log: Kafka promises nothing once `__remote_log_metadata` has lost a committed record.
-        let is_harmless = |action: &Action| !DESTROY_DISKS.contains(&action.word()) && action.word() != "reconfigure";
+        let is_harmless = |action: &Action| !DESTROY_DISKS.contains(&action.kind()) && action.kind() != K::Reconfigure;
         scenario.steps.retain(|step| is_harmless(&step.action));
         scenario.nemesis.retain(|rule| is_harmless(&rule.draw(VICTIM, None, &mut |_| 0)));
     }
@@ -63,7 +64,7 @@ pub(crate) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, is_c
 fn mistype_store(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
     let run = scenario.run.duration.0.as_millis() as u64;
     let head = format!("required = false\nat = '{}ms'", dice.between(run / 4, run * 3 / 4));
-    faults::add_fault(scenario, grammar::step("reconfigure"), &head, &[("change", "store".into())], dice, safety);
+    faults::add_fault(scenario, grammar::step(K::Reconfigure), &head, &[("change", "store".into())], dice, safety);
 }
 
 /// They fall behind the local retention, and then read from both tiers.
@@ -115,9 +116,9 @@ fn add_faults(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
         .map(|word| (word, true))
         .chain(grammar::nemeses().into_iter().map(|word| (word, false)));
     for (word, is_step) in words {
-        let chance = match word.name {
-            "reassign" | "elect-leader" => 25,
-            name if STORE_ACTIONS.contains(&name) => 12,
+        let chance = match word.kind {
+            K::Reassign | K::ElectLeader => 25,
+            kind if kind.effect() == Effect::HitsStore => 12,
             _ => continue,
         };
         if dice.percent(chance) {

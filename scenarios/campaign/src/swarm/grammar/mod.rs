@@ -3,6 +3,7 @@
 pub(crate) mod targets;
 pub(crate) mod values;
 
+use reports::FaultKind;
 use scenarios_file::Scenario;
 use serde_json::Value as Schema;
 use std::sync::LazyLock;
@@ -13,39 +14,46 @@ static SCHEMA: LazyLock<Schema> = LazyLock::new(scenarios_file::schema);
 
 /// A word of the grammar, such as `crash`, with the schema of its arguments.
 #[derive(Clone, Copy)]
-pub(super) struct Word {
+pub(super) struct Word<Kind = ()> {
     pub name: &'static str,
+    /// The [`FaultKind`] of a step or a nemesis.
+    pub kind: Kind,
     /// The array of tables that it stands in: `workload`, `step` or `nemesis`.
     section: &'static str,
     arguments: &'static Schema,
 }
 
 pub(super) fn workloads() -> Vec<Word> {
-    words("workload", &SCHEMA["definitions"]["Workload"])
+    words("workload", &SCHEMA["definitions"]["Workload"], |_| ())
 }
 
-pub(super) fn steps() -> Vec<Word> {
-    let mut steps = words("step", &SCHEMA["definitions"]["Step"]["allOf"][1]);
+pub(super) fn steps() -> Vec<Word<FaultKind>> {
+    let mut steps = words("step", &SCHEMA["definitions"]["Step"]["allOf"][1], fault_kind);
     steps.retain(|step| {
-        step.name != "delay-threads"
+        step.kind != FaultKind::DelayThreads
             && !scenarios_file::OUTSIDE_ACTIONS.contains(&step.name)
             && !scenarios_file::UPGRADE_ACTIONS.contains(&step.name)
     });
     steps
 }
 
-pub(super) fn step(name: &str) -> Word {
-    static ALL: LazyLock<Vec<Word>> = LazyLock::new(steps);
-    *ALL.iter().find(|word| word.name == name).unwrap_or_else(|| panic!("unknown step `{name}`"))
+pub(super) fn step(kind: FaultKind) -> Word<FaultKind> {
+    static ALL: LazyLock<Vec<Word<FaultKind>>> = LazyLock::new(steps);
+    *ALL.iter().find(|word| word.kind == kind).unwrap_or_else(|| panic!("the swarm cannot draw `{kind}`"))
 }
 
-pub(super) fn nemeses() -> Vec<Word> {
-    words("nemesis", &SCHEMA["definitions"]["NemesisRule"])
+pub(super) fn nemeses() -> Vec<Word<FaultKind>> {
+    words("nemesis", &SCHEMA["definitions"]["NemesisRule"], fault_kind)
 }
 
-fn words(section: &'static str, choice: &'static Schema) -> Vec<Word> {
+/// Panics if no step has this name.
+pub(super) fn fault_kind(name: &str) -> FaultKind {
+    Value::from(name).try_into().unwrap_or_else(|_| panic!("unknown step `{name}`"))
+}
+
+fn words<Kind>(section: &'static str, choice: &'static Schema, kind: fn(&str) -> Kind) -> Vec<Word<Kind>> {
     let entries = list(&choice["oneOf"]).iter().flat_map(properties);
-    entries.map(|(name, arguments)| Word { name, section, arguments }).collect()
+    entries.map(|(name, arguments)| Word { name, kind: kind(name), section, arguments }).collect()
 }
 
 fn list(schema: &Schema) -> &[Schema] {
@@ -84,7 +92,7 @@ fn has_field(schema: &Schema, name: &str) -> bool {
     !schema["properties"][name].is_null() || forms.chain(referred).any(|form| has_field(form, name))
 }
 
-impl Word {
+impl<Kind: Copy> Word<Kind> {
     pub(super) fn has_length(self) -> bool {
         has_field(self.arguments, "for") || has_field(self.arguments, "down")
     }

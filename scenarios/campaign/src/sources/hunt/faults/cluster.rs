@@ -9,6 +9,7 @@ use crate::swarm::faults::last_replica::Weakness;
 use crate::swarm::faults::transient;
 use crate::swarm::stress::Aimed;
 use broker_wire::ApiKey::{EndTxn, Produce};
+use reports::FaultKind;
 use scenarios_file::{ACTIONS, Action, Cost, NodeDown, Scenario, Step, Target};
 use scenarios_runner::phases::provokes_difference;
 use std::time::Duration;
@@ -52,11 +53,12 @@ const TURNS: [Turn; 16] = {
 };
 
 /// The swarm's faults in groups for one run each. A run can afford two that take a broker away.
-fn swarm_groups(size: usize) -> Vec<Vec<&'static str>> {
-    let is_harmless = |word: &&str| ACTIONS.iter().any(|action| action.word == *word && action.cost == Cost::Nothing);
-    let (harmless, mut outages): (Vec<_>, Vec<_>) = transient::words().into_iter().partition(is_harmless);
+fn swarm_groups(size: usize) -> Vec<Vec<FaultKind>> {
+    let is_harmless =
+        |kind: &FaultKind| ACTIONS.iter().any(|action| action.word == kind.word() && action.cost == Cost::Nothing);
+    let (harmless, mut outages): (Vec<_>, Vec<_>) = transient::kinds().into_iter().partition(is_harmless);
     // Operators do this most often, so even a short hunt has it.
-    outages.sort_by_key(|word| *word != "rolling-restart");
+    outages.sort_by_key(|kind| *kind != FaultKind::RollingRestart);
 
     // Neighbors in these lists are alike, so a group takes distant ones.
     let count = outages.len().max(harmless.len()).div_ceil(2);
@@ -192,11 +194,11 @@ impl Draw<'_> {
         let earlier = turn as usize / TURNS.len() * swarms(&TURNS) + swarms(&TURNS[..turn as usize % TURNS.len()]);
         let groups = swarm_groups(count as usize);
 
-        let steps = (0..).zip(&groups[earlier % groups.len()]).filter_map(|(index, word)| {
+        let steps = (0..).zip(&groups[earlier % groups.len()]).filter_map(|(index, kind)| {
             let moment = self.moment_of(index)?;
             let length = self.length();
             let node = if moment.has_node() { Target::EventNode } else { Target::AnyBroker };
-            Some(moment.step(transient::draw(word, &self.subject.scenario, node, length, &mut self.dice)?))
+            Some(moment.step(transient::draw(*kind, &self.subject.scenario, node, length, &mut self.dice)?))
         });
         steps.collect()
     }

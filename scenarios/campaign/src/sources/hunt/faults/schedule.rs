@@ -6,6 +6,7 @@ use super::timing::{Draw, Episode, Moment, Subject, WORK};
 use crate::swarm::Dice;
 use crate::swarm::faults::transient;
 use broker_wire::ApiKey::{Fetch, Metadata};
+use reports::FaultKind;
 use scenarios_file::{
     Action, CommandDelays, NoArguments, NodeOnly, RollingRestart, SimDuration, Step, Target, Targets,
 };
@@ -81,7 +82,8 @@ pub(crate) fn kinds(subject: &Subject) -> Vec<&'static str> {
     let mut draw = Draw::new(0, "kinds", subject);
     let mut episodes = [draw.episodes(), subject.system.episodes(&mut draw.dice, subject.may_restart)].concat();
     episodes.push(shapes(subject));
-    episodes.iter().flatten().map(|step| step.action.word()).chain(transient::words()).chain(["power-loss"]).collect()
+    let kinds = episodes.iter().flatten().map(|step| step.action.kind());
+    kinds.chain(transient::kinds()).chain([FaultKind::PowerLoss]).map(FaultKind::word).collect()
 }
 
 /// A rolling upgrade that begins at an early request. It ends with the features, with a rollback, or after the first broker.

@@ -59,7 +59,10 @@ fn a_default_hunt_draws_each_fault_of_the_cluster_and_restarts_all_brokers_early
 
     for hunt in runs(&subject).chunks(50) {
         let first = |word: &str| hunt.iter().position(|steps| steps.iter().any(|step| step.action.word() == word));
-        let late = transient::words().into_iter().filter(|word| possible.contains(word) && first(word).is_none());
+        let late = transient::kinds()
+            .into_iter()
+            .map(reports::FaultKind::word)
+            .filter(|word| possible.contains(word) && first(word).is_none());
         assert_eq!(late.collect::<Vec<_>>(), [""; 0]);
         assert_eq!(first("rolling-restart"), Some(8));
         assert_eq!(first("add-partitions").map(|turn| traffic(turn as u64, 3)), Some(1));
