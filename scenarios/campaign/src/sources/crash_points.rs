@@ -22,8 +22,8 @@ const MAX_RUNS: u64 = 20_000;
 /// The run does not pass.
 pub fn confirm(spec: &RunSpec) -> Result<Requirements> {
     match spec.scenario.cluster.software {
-        Software::BuiltIn { derives_facts: false } | Software::Described(_) => {}
-        Software::BuiltIn { derives_facts: true } | Software::Apache(_) => {
+        Software::BuiltIn { derives_facts: false } => {}
+        Software::BuiltIn { derives_facts: true } | Software::Apache(_) | Software::Described(_) => {
             return Err(Error::usage("--crash-points works only with our broker and its own reports"));
         }
     }
@@ -58,4 +58,17 @@ pub fn choose(mut spec: RunSpec, most: Option<u64>) -> Result<(u64, Vec<u32>), S
         ));
     }
     Ok((points, (0..runs).map(|k| u32::try_from(k * points / runs + 1).unwrap_or(LAST)).collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_described_broker_has_no_crash_points() {
+        let mut scenario = scenarios_file::find("idle").unwrap().scenario;
+        scenario.cluster.software = Software::Described(Default::default());
+        let error = confirm(&RunSpec::new("idle", scenario, 1)).unwrap_err();
+        assert!(matches!(error, Error::Usage(why) if why.contains("only with our broker")));
+    }
 }

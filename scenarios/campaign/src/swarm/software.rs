@@ -57,7 +57,7 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
     }
     let mut draw = user_settings::apply(draw, kept, &mut Dice::new(seed, "user settings"))?;
     match software {
-        Software::BuiltIn { .. } | Software::Described(_) => {
+        Software::BuiltIn { .. } => {
             if draw.cluster.kafka_version.is_some() {
                 draw = user_settings::avoid_differences(draw)?;
             }
@@ -66,6 +66,8 @@ pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed
             }
         }
         Software::Apache(_) => draw.run.max_work = Some(APACHE_WORK),
+        // These draws choose their own nodes and settings. A described broker has a generator of its own.
+        Software::Described(_) => return None,
     }
     if software.has_upgrade() {
         // A restart between the stages of a sequence could leave the broker that loses power alone in the ISR.

@@ -23,9 +23,9 @@ pub(crate) fn create(dir: &Path) -> Result<()> {
 
 pub(crate) fn search(plan: &Plan, dir: &Path, out: Option<&Path>) -> Result<Search> {
     match plan.scenarios[0].scenario.cluster.software {
-        Software::BuiltIn { .. } | Software::Described(_) => create(dir)?,
-        // A campaign on Apache Kafka only reads its corpus.
-        Software::Apache(_) => {}
+        Software::BuiltIn { .. } => create(dir)?,
+        // A campaign on Apache Kafka only reads its corpus, and the search refuses a described broker.
+        Software::Apache(_) | Software::Described(_) => {}
     }
     let search = Search::open(plan, Some(dir), out_folder(out)).map_err(invalid)?;
     search.notes.iter().for_each(|note| eprintln!("note: {note}"));

@@ -189,7 +189,8 @@ impl Recorded {
         if results["kafka"]["flags"].is_null() {
             scenario.cluster.required = Default::default();
         }
-        let usual_disk = if results["kafka"].is_null() { DiskModel::Torn } else { DiskModel::Ordered };
+        let usual_disk =
+            if results["kafka"].is_null() && system.is_none() { DiskModel::Torn } else { DiskModel::Ordered };
         let in_catalog = scenarios_file::find(&scenario.name).filter(|found| {
             let mut built_in = found.scenario.clone();
             built_in.disk.model.get_or_insert(usual_disk);

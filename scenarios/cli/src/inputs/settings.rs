@@ -131,8 +131,8 @@ impl Settings {
         let mut changed = scenario.clone();
         self.overrides.apply(&mut changed, is_built_in(named)).is_ok()
             && match self.software {
-                Software::BuiltIn { .. } | Software::Described(_) => changed.missing_features().is_empty(),
-                Software::Apache(_) => true,
+                Software::BuiltIn { .. } => changed.missing_features().is_empty(),
+                Software::Apache(_) | Software::Described(_) => true,
             }
     }
 

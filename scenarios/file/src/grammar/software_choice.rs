@@ -45,3 +45,34 @@ impl Scenario {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn on(software: &Software, lines: &str) -> Scenario {
+        let mut scenario: Scenario = format!("name = 'a'\n{lines}").parse().unwrap();
+        scenario.use_software(software);
+        scenario
+    }
+
+    fn described() -> Software {
+        let system = BrokerSystem { brokers: vec![Default::default()], replication_factor: 1, ..Default::default() };
+        Software::Described(system.into())
+    }
+
+    #[test]
+    fn only_our_broker_warns_about_settings_that_it_ignores() {
+        let warnings =
+            |software: &Software| crate::config_warnings(&on(software, "cluster.config = { 'num.io.threads' = 4 }"));
+        assert!(warnings(&Software::default()).concat().contains("no effect on our broker"));
+        assert_eq!(warnings(&described()), [""; 0]);
+    }
+
+    #[test]
+    fn only_our_broker_emulates_a_version() {
+        let version = |software: &Software| on(software, "cluster.kafka-version = '3.9'").cluster.emulated_version();
+        assert!(version(&Software::default()).is_some());
+        assert_eq!(version(&described()), None);
+    }
+}

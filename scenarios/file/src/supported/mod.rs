@@ -83,13 +83,15 @@ pub(crate) fn check_layers(clients: ClientKind, layers: &Layers, scenario: &Scen
 pub fn config_warnings(scenario: &Scenario) -> Vec<String> {
     let mut lines = Vec::new();
     match scenario.cluster.software {
-        Software::BuiltIn { .. } | Software::Described(_) => {
+        Software::BuiltIn { .. } => {
             let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string()));
             let warnings = broker_node::Config::warnings(&properties.collect());
             lines.extend(warnings.iter().map(|line| line.replace("no effect here", "no effect on our broker")));
         }
         // Apache Kafka receives every key.
         Software::Apache(_) => {}
+        // The file of that broker decides its settings, so those of the scenario are refused and never used.
+        Software::Described(_) => return lines,
     }
 
     let broken = broken_rule(scenario);

@@ -83,7 +83,8 @@ impl<'a> Round<'a> {
     /// Whether the cluster follows Apache Kafka 4.3. Earlier releases lack some requests, or return other errors.
     pub(super) fn has_current_rules(&self) -> bool {
         match &self.caller.scenario.cluster.software {
-            Software::BuiltIn { .. } | Software::Described(_) => true,
+            Software::BuiltIn { .. } => true,
+            Software::Described(_) => false,
             Software::Apache(kafka) => {
                 let release: Vec<u32> = kafka.version.split('.').map_while(|part| part.parse().ok()).take(2).collect();
                 release[..] >= [4, 3][..] && kafka.upgrade.is_none()

@@ -58,7 +58,8 @@ impl Search {
 
         let mut notes = std::mem::take(&mut corpus.warnings);
         let mode = match cluster.software {
-            Software::BuiltIn { .. } | Software::Described(_) => learn(plan, corpus)?,
+            Software::BuiltIn { .. } => learn(plan, corpus)?,
+            Software::Described(_) => return Err(io::Error::other("a corpus needs our broker or Apache Kafka")),
             Software::Apache(_) => {
                 let mut corpus = corpus.without_written();
                 notes.append(&mut corpus.warnings);

@@ -194,8 +194,8 @@ impl Hunter {
         let is_command =
             matches!(&failed.spec.clients, ClientSpec::Simulated(clients) if clients.deployment.file.is_none());
         let has_real_time = match failed.spec.scenario.cluster.software {
-            Software::BuiltIn { .. } | Software::Described(_) => is_command,
-            Software::Apache(_) => false,
+            Software::BuiltIn { .. } => is_command,
+            Software::Apache(_) | Software::Described(_) => false,
         };
         let advice = has_real_time.then_some("If the application needs an external service, add --real-time.");
         ["That happened without any fault, so none was injected."]

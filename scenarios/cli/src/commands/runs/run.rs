@@ -200,12 +200,13 @@ fn print_next_steps(spec: &RunSpec, text: &str, Finished { report, log, .. }: &F
     }
 }
 
-/// The arguments that no command reads from a run's folder: the choice of Apache Kafka, and the application.
+/// The arguments that no command reads from a run's folder: the value of `--kafka`, and the application.
 fn typed_again(spec: &RunSpec) -> String {
     let software = &spec.scenario.cluster.software;
     let words = match software {
         Software::Apache(kafka) => [software.flags()[..2].to_vec(), kafka.tuning.flags()].concat(),
-        Software::BuiltIn { .. } | Software::Described(_) => Vec::new(),
+        Software::Described(_) => software.flags(),
+        Software::BuiltIn { .. } => Vec::new(),
     };
     let mut line: String = words.iter().map(|word| format!(" {}", scenarios_program::shell::quote(word))).collect();
     if let scenarios_spec::ClientSpec::Simulated(application) = &spec.clients {

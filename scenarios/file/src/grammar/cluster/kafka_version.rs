@@ -114,12 +114,12 @@ written_as_text!(
 );
 
 impl Cluster {
-    /// The version of Kafka that our broker stands in for. `None` with Apache Kafka, which has its own features.
+    /// The version of Kafka that our broker stands in for. `None` with any other broker, which has its own features.
     #[must_use]
     pub fn emulated_version(&self) -> Option<KafkaVersion> {
         match self.software {
-            Software::BuiltIn { .. } | Software::Described(_) => self.kafka_version,
-            Software::Apache(_) => None,
+            Software::BuiltIn { .. } => self.kafka_version,
+            Software::Apache(_) | Software::Described(_) => None,
         }
     }
 
