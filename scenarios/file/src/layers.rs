@@ -5,7 +5,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 /// These describe one scenario, so another one does not inherit them.
-const OWN_KEYS: [&str; 4] = ["name", "question", "answer", "tags"];
+const OWN_KEYS: [&str; 5] = ["name", "question", "answer", "tags", "generated"];
 
 struct Layer {
     file: String,

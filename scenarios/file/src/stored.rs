@@ -16,6 +16,15 @@ const FORMER_DEFAULTS: [(&[&str], &str); 4] = [
     (&["workload", "consume", "auto-offset-reset"], "earliest"),
 ];
 
+/// Up to release 0.6.0, only its name showed that a scenario was generated. [`Scenario::to_toml`] writes the key
+/// `generated` for each of these names.
+pub(crate) fn was_generated(name: &str) -> bool {
+    match name.split_once('-') {
+        Some(("draw" | "storm", number)) => number.parse::<u32>().is_ok(),
+        _ => ["swarm", "variant"].contains(&name),
+    }
+}
+
 /// Adds the former defaults to the text of a stored scenario, and keeps only its leading comment. An invalid text is
 /// left for the parser to report.
 #[must_use]
@@ -23,6 +32,9 @@ pub fn with_former_defaults(text: &str) -> String {
     let Some(Node::Table(mut entries)) = Node::parse(text) else { return text.to_owned() };
     for section in ["disk", "expect"] {
         add_if_omitted(&mut entries, section, Node::Table(Vec::new()));
+    }
+    if entries.iter().any(|(key, value)| key == "name" && matches!(value, Node::Text(name) if was_generated(name))) {
+        add_if_omitted(&mut entries, "generated", Node::Literal("true".to_owned()));
     }
     let mut file = Node::Table(entries);
     for (path, value) in FORMER_DEFAULTS {
@@ -58,7 +70,8 @@ impl Node {
     pub fn saved(scenario: &Scenario) -> Node {
         let would_change = |field: &Field<'_>| {
             let former = FORMER_DEFAULTS.iter().find(|(path, _)| path.last() == Some(&field.key));
-            former.is_some_and(|(_, former)| *field.value != Node::Text((*former).to_owned()))
+            field.section == "generated"
+                || former.is_some_and(|(_, former)| *field.value != Node::Text((*former).to_owned()))
         };
         Node::shortened(scenario, |field| would_change(field) || field.value.fields().iter().any(would_change))
     }
@@ -118,8 +131,22 @@ mod tests {
     }
 
     #[test]
+    fn only_the_scenario_of_an_earlier_release_is_generated_because_of_its_name() {
+        for name in ["swarm", "variant", "draw-05", "storm-1"] {
+            let text = format!("name = '{name}'");
+            assert!(stored(&text).is_generated, "{name}");
+
+            let written: Scenario = text.parse().unwrap();
+            let saved = [written.to_toml(), Node::saved(&written).to_toml()];
+            assert!(!written.is_generated && saved.iter().all(|text| !stored(text).is_generated), "{name}");
+        }
+        assert!(!stored("name = 'storm-at-night'").is_generated);
+    }
+
+    #[test]
     fn a_scenario_that_is_saved_today_keeps_its_meaning() {
-        for rest in ["", "defaults = 'short'", "disk.model = 'ordered'", "expect.allowed = 'none'"] {
+        for rest in ["", "defaults = 'short'", "disk.model = 'ordered'", "expect.allowed = 'none'", "generated = true"]
+        {
             let traffic = "topic = [{ name = 'a' }]\nworkload = [{ consume = { topic = 'a', group = 'g' } }]";
             let mut scenario: Scenario = format!("name = 'a'\n{traffic}\n{rest}").parse().unwrap();
             let texts = [scenario.to_toml(), Node::saved(&scenario).to_toml()];

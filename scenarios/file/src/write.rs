@@ -20,6 +20,9 @@ impl Scenario {
         if !self.tags.is_empty() {
             file["tags"] = item(&self.tags);
         }
+        if self.is_generated || crate::stored::was_generated(&self.name) {
+            file["generated"] = item(&self.is_generated);
+        }
         file["defaults"] = item(&self.defaults);
 
         file["cluster"] = cluster_table(&self.cluster).into();

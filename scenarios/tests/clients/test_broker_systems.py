@@ -140,6 +140,17 @@ def test_our_broker_passes_as_any_other_program(trial, words):
     assert "PASS" in trial(f"{words} --kafka {EXAMPLES}/brokers/three-nodes.toml", 0)
 
 
+@pytest.mark.parametrize(("expectation", "phrase"), [
+    ('converges-within = "10ms"', "`converges-within` does not work with"),
+    ('marks = ["leader-elected"]', "`marks` does not work with"),
+    ('allowed = "none"', "`allowed` does not work with"),
+])
+def test_an_expectation_that_no_response_shows_is_refused(trial, tmp_path, expectation, phrase):
+    (tmp_path / "records.toml").write_text(f"{RECORDS}expect.{expectation}\n")
+    for command in ["run", "explore"]:
+        assert phrase in trial(f"{command} records.toml --kafka {EXAMPLES}/brokers/three-nodes.toml", 14)
+
+
 def test_a_compose_file_can_describe_the_broker(trial, tmp_path, kfake):
     layer = io.BytesIO()
     with tarfile.open(fileobj=layer, mode="w") as files:

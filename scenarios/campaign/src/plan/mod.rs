@@ -41,7 +41,7 @@ pub struct Named {
 impl Named {
     /// Stands for another scenario with each seed.
     pub fn swarm() -> Self {
-        let scenario = Scenario { name: swarm::NAME.to_owned(), ..Scenario::default() };
+        let scenario = Scenario { name: swarm::NAME.to_owned(), is_generated: true, ..Scenario::default() };
         Named { scenario, named: swarm::NAME.to_owned(), flags: Vec::new() }
     }
 

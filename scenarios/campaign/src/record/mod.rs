@@ -260,7 +260,7 @@ impl Record {
             scenarios_file::Limit::Time(time) => (kind, time.nanos() / 1_000_000),
             scenarios_file::Limit::Count(count) => (kind, count),
         }));
-        if spec.scenario.is_generated() {
+        if spec.scenario.is_generated {
             self.exercised.clear();
         }
         if self.problem.is_some() && !self.is(Verdict::Inconclusive) {

@@ -5,7 +5,7 @@ use super::outcome::{Ending, Outcome};
 use super::runner::{Attempt, Runner, Simulate};
 use super::shrunk::{End, SEEDS, Shrunk, Size};
 use super::{Job, NotShrunk};
-use scenarios_file::{Budget, ClientKind, ExpectedVerdict, Scenario};
+use scenarios_file::{Budget, ClientKind, ExpectedVerdict, Scenario, Software};
 use scenarios_runner::phases::{MAX_MEMORY, refused_workloads, unmet_needs};
 use std::time::Duration;
 
@@ -76,11 +76,17 @@ fn as_regression(scenario: &mut Scenario, check: &str, seed: u64) {
     scenario.name = format!("{check}-{:08x}", seed & 0xffff_ffff);
     scenario.question = format!("Does the check {check} pass?");
     "Yes".clone_into(&mut scenario.answer);
+    scenario.is_generated = false;
     scenario.tags.retain(|tag| tag == "fails-on-purpose");
     scenario.tags.push("regression".to_owned());
     (scenario.run.seed, scenario.run.budget) = (None, Budget::default());
     scenario.expect.marks.clear();
     scenario.expect.checks.clear();
+    match scenario.cluster.software {
+        Software::BuiltIn { .. } | Software::Apache(_) => {}
+        // The limit of a built-in scenario is not checked on this broker, and would be refused in a file.
+        Software::Described(_) => scenario.expect.converges_within = None,
+    }
     if scenario.expect.verdict == ExpectedVerdict::Inconclusive {
         scenario.expect.verdict = ExpectedVerdict::Pass;
     }

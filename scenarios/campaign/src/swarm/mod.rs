@@ -97,6 +97,7 @@ fn frame(seed: u64, theme: Option<&Theme>) -> (Scenario, Safety) {
     theme.iter().for_each(|theme| theme.shape(&mut scenario, &mut Dice::new(seed, "shape")));
 
     (scenario.name, scenario.run.seed) = (NAME.to_owned(), Some(seed));
+    scenario.is_generated = true;
     scenario.tags = [theme.map_or("mixed", |theme| &theme.name), safety.tag()].map(str::to_owned).into();
     (scenario, safety)
 }

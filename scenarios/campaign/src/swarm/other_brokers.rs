@@ -22,7 +22,7 @@ pub(super) fn draw(software: &Software, system: &BrokerSystem, seed: u64) -> Sce
     let build = |seconds: u64, clients: &str, steps: &str| {
         let text = format!(
             "name = '{NAME}'\nquestion = 'Does the broker keep its guarantees under these faults?'\nanswer = 'Yes'\n\
-             defaults = 'short'\ncluster = {{ brokers = {}, controllers = 0 }}\n\
+             generated = true\ndefaults = 'short'\ncluster = {{ brokers = {}, controllers = 0 }}\n\
              run = {{ duration = '{seconds}s', seed = '{seed:016x}', budget = 'none' }}\n{clients}{steps}",
             system.brokers.len(),
         );

@@ -14,7 +14,11 @@ pub(crate) fn jobs(requested: Option<NonZeroUsize>) -> usize {
 /// Like [`jobs`], but no more than have room in the free memory with their nodes of Apache Kafka.
 pub(crate) fn jobs_for<'a>(requested: Option<NonZeroUsize>, scenarios: impl Iterator<Item = &'a Scenario>) -> usize {
     let nodes = |scenario: &Scenario| {
-        if scenario.name == swarm::NAME { MAX_NODES } else { scenario.cluster.node_ids().count() }
+        if scenario.is_generated && scenario.name == swarm::NAME {
+            MAX_NODES
+        } else {
+            scenario.cluster.node_ids().count()
+        }
     };
     let jvms_of = |scenario: &Scenario| match scenario.cluster.software {
         Software::Apache(_) => nodes(scenario),

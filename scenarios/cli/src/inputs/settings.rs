@@ -8,7 +8,9 @@ use scenarios_campaign::sources::objections;
 use scenarios_file::{Bytes, Config, KafkaVersion, MAX_FILE_BYTES, Overrides, Scenario, Software, Tuning};
 use scenarios_host::machine::Machine;
 use scenarios_program::{Error, Result};
+use scenarios_runner::declared;
 use scenarios_runner::phases::MAX_MEMORY;
+use scenarios_spec::folder::SCENARIO;
 use scenarios_system::brokers;
 use scenarios_system::compose::resolve;
 use std::path::Path;
@@ -143,6 +145,7 @@ impl Settings {
                 file for your topics, or pass only the settings of the nodes";
             return Err(refuse(named, &[why.to_owned()], Error::InvalidFile));
         }
+        let uncheckable = uncheckable(&self.software, named, scenario);
         scenario.use_software(&self.software);
         scenario.run.fail_fast &= !self.run_to_end;
         scenario.expect.add_waivers(&self.waivers);
@@ -185,9 +188,26 @@ impl Settings {
 
         let mut shortened = scenario.clone();
         shortened.run.duration.0 = scenario.run.duration.0.min(until.unwrap_or(Duration::MAX));
-        let errors = objections(scenario, &shortened, self.max_memory);
+        let errors = [objections(scenario, &shortened, self.max_memory), uncheckable].concat();
         if errors.is_empty() { Ok(()) } else { Err(refuse(named, &errors, Error::InvalidFile)) }
     }
+}
+
+/// A sentence for each expectation that the user has written, and that a run on this broker cannot check.
+pub(crate) fn uncheckable(software: &Software, named: &str, scenario: &Scenario) -> Vec<String> {
+    if !super::selection::is_file(named) {
+        return Vec::new();
+    }
+    let mut all = declared::uncheckable(software, scenario);
+    // The folder of a run contains a copy of its scenario, which may be a built-in one.
+    if Path::new(named).ends_with(SCENARIO)
+        && let Some(built_in) = scenarios_file::find(&scenario.name)
+        && built_in.scenario.expect.converges_within == scenario.expect.converges_within
+    {
+        let inherited = declared::uncheckable(software, &built_in.scenario);
+        all.retain(|refusal| !inherited.contains(refusal));
+    }
+    all
 }
 
 fn add_assignments(overrides: &mut Overrides, args: &SettingArgs) -> Result<()> {

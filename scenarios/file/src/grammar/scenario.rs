@@ -31,6 +31,11 @@ pub struct Scenario {
     /// scenario with the tag `slow` only if you name it.
     #[schemars(default)]
     pub tags: Vec<String>,
+    /// `trial` sets this in the scenarios that it generates. A generator combines workloads and nemeses at random, so
+    /// a run can pass although some of them had no effect.
+    #[serde(rename = "generated")]
+    #[schemars(default)]
+    pub is_generated: bool,
     /// The values of the timers that this file omits.
     #[schemars(default)]
     pub defaults: Preset,
@@ -79,15 +84,6 @@ impl Scenario {
     pub const SWARM: &str = "swarm";
     /// The name of a mutation of a generated scenario.
     pub const VARIANT: &str = "variant";
-
-    /// A generator combines workloads and nemeses at random, so it does not promise that each of them has an effect.
-    /// `trial verify` keeps some generated scenarios under names such as `draw-05` and `storm-12`.
-    pub fn is_generated(&self) -> bool {
-        match self.name.split_once('-') {
-            Some(("draw" | "storm", number)) => number.parse::<u32>().is_ok(),
-            _ => [Self::SWARM, Self::VARIANT].contains(&self.name.as_str()),
-        }
-    }
 
     pub fn share_groups(&self) -> impl Iterator<Item = &crate::ShareConsume> {
         self.workloads

@@ -122,6 +122,7 @@ fn read_scenario(mut fields: Fields<'_>, clients: ClientKind) -> Scenario {
         let items = value.list("words")?;
         items.iter().map(read_name).collect()
     });
+    let is_generated = fields.or("generated", false, |value| value.boolean());
     if let Some(value) = fields.get("extends").filter(|value| value.text().is_some()) {
         value
             .contradicts("`extends` works only in a file that `trial` reads from disk", "copy the base into this text");
@@ -171,6 +172,7 @@ fn read_scenario(mut fields: Fields<'_>, clients: ClientKind) -> Scenario {
         question,
         answer,
         tags,
+        is_generated,
         defaults: references.defaults,
         omitted,
         cluster,

@@ -40,7 +40,7 @@ impl Faults<'_> {
                 (_, 0) => Nemesis.missing(&name, &format!("no fault of {name} had an effect")),
                 _ => Nemesis.held(&name, effective),
             };
-            all.push(result.required_if(!scenario.is_generated()));
+            all.push(result.required_if(!scenario.is_generated));
         }
         let unfinished = self.upgrades.unfinished();
         all.extend(unfinished.map(|why| Fault.missing("upgrade", &format!("fault without effect: {why}"))));

@@ -35,6 +35,48 @@ fn the_probes_of_the_runner_are_no_evidence() {
 }
 
 #[test]
+fn a_nemesis_may_be_idle_only_in_a_scenario_that_says_it_was_generated() {
+    // The workload has no transactions, so this fault never hits a request.
+    let nemesis = "nemesis = [{ drop-response = { api = 'EndTxn', nodes = 'any broker', every = '500ms' } }]";
+    let rest = format!("workload = [{PRODUCER}]\n{nemesis}\nrun = {{ duration = '2s', budget = 'none' }}");
+    for name in ["storm-1", "swarm"] {
+        let user = user_with(&rest);
+        user.edit("own.toml", "'own'", &format!("'{name}'"));
+        let idle = ["no fault of nemesis 1 (drop-response) had an effect"];
+        user.sees("run own.toml --seed 1 --out run", 11, &idle);
+        user.sees("run run/scenario.toml --seed 1 --no-files", 11, &idle);
+    }
+
+    let user = user_with(&format!("generated = true\n{rest}"));
+    user.sees("run own.toml --seed 1 --no-files", 0, &[]);
+    user.write("mine.toml", "name = 'mine'\nextends = 'own.toml'");
+    user.sees("run mine.toml --seed 1 --no-files", 11, &[]);
+}
+
+#[test]
+fn a_coverage_point_that_the_broker_cannot_show_is_refused() {
+    for expect in ["marks = ['duplicate-batch']", "by = { '1s' = 'mark(duplicate-batch) <= 0' }"] {
+        let user = user_with(&format!("workload = [{PRODUCER}]\nrun.duration = '2s'\nexpect.{expect}"));
+        let refusal = ["the coverage point `duplicate-batch` does not work with --derive-facts"];
+        user.sees("scenario check own.toml", 0, &[]);
+        user.sees("run own.toml --derive-facts", 14, &refusal);
+        user.sees("explore own.toml --derive-facts", 14, &refusal);
+    }
+}
+
+#[test]
+fn only_the_expectations_of_a_built_in_scenario_are_waived_in_the_folder_of_a_run() {
+    let user = User::new();
+    let built_in = scenarios_file::find("lost-produce-response").unwrap();
+    user.write("scenario.toml", &built_in.text);
+    user.write("copy.toml", &built_in.text);
+    user.sees("scenario check scenario.toml --derive-facts", 0, &[]);
+    user.sees("scenario check copy.toml --derive-facts", 14, &["`duplicate-batch`"]);
+    user.edit("scenario.toml", "marks = [", "marks = ['remote-read', ");
+    user.sees("scenario check scenario.toml --derive-facts", 14, &["`remote-read`"]);
+}
+
+#[test]
 fn a_campaign_needs_each_nemesis_in_one_of_its_runs() {
     let nemeses = |every| format!("nemesis = [{{ {PAUSE} = '100ms' }} }}, {{ {PAUSE} = '{every}' }} }}]");
     let user = user_with(&format!(

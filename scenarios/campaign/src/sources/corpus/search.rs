@@ -12,6 +12,7 @@ use reports::Seed;
 use reports::text::counted;
 use scenarios_application::Finished;
 use scenarios_file::{Scenario, Software};
+use scenarios_runner::declared;
 use scenarios_runner::phases::{MAX_MEMORY, refused_workloads, requests_of, unmet_needs};
 use scenarios_spec::RunSpec;
 use std::collections::BTreeMap;
@@ -86,6 +87,7 @@ impl Search {
 
     fn variant(&self, mut scenario: Scenario, seed: u64) -> RunSpec {
         (scenario.name, scenario.run.seed) = (swarm::VARIANT.to_owned(), Some(seed));
+        scenario.is_generated = true;
         scenario.cluster.software = self.plan.scenarios[0].scenario.cluster.software.clone();
         scenario.take_given(&self.plan.scenarios[0].scenario);
         let file = VariantFile::path(&self.out, Seed(seed));
@@ -144,6 +146,7 @@ fn learn(plan: &Plan, corpus: Corpus) -> io::Result<Mode> {
             unmet_needs(&scenario, MAX_MEMORY),
             refused_workloads(&scenario),
             scenarios_spec::refusals(&cluster.software, &scenario),
+            declared::uncheckable(&cluster.software, &scenario),
         ];
         if let Some(why) = refusals.concat().first() {
             return Err(io::Error::other(format!("{file}: {why}")));
@@ -199,10 +202,12 @@ impl Source for Search {
 
     /// The corpus has changed since that run, so its choice cannot be made again.
     fn resume(&self, record: &Record) {
-        self.earlier().insert(record.k, record.scenario.clone());
+        if record.drawn {
+            self.earlier().insert(record.k, record.scenario.clone());
+        }
         if let Mode::Learn { guide, .. } = &self.mode {
             let scenario = record.file.as_ref().and_then(|file| file.text.parse().ok());
-            let drawn = || (record.scenario == swarm::NAME).then(|| self.plan.spec(record.k).scenario);
+            let drawn = || (record.drawn && record.scenario == swarm::NAME).then(|| self.plan.spec(record.k).scenario);
             guide.ended(record, scenario.or_else(drawn).as_ref());
         }
     }

@@ -39,13 +39,13 @@ impl<'a> Values<'a> {
 
     /// The beginning of a file, which defines every name that the values can refer to.
     pub(crate) fn context(&self) -> String {
-        let Scenario { name, defaults, cluster, topics, workloads, run, .. } = self.scenario.clone();
+        let Scenario { name, is_generated, defaults, cluster, topics, workloads, run, .. } = self.scenario.clone();
         // The faults of the store need this one setting.
         let config =
             cluster.config.clone().into_iter().filter(|(key, _)| key == "remote.log.storage.system.enable").collect();
         let cluster = Cluster { config, ..cluster };
         let topics = topics.into_iter().map(|topic| Topic { config: Config::new(), ..topic }).collect();
-        Scenario { name, defaults, cluster, topics, workloads, run, ..Scenario::default() }.to_toml()
+        Scenario { name, is_generated, defaults, cluster, topics, workloads, run, ..Scenario::default() }.to_toml()
     }
 
     /// `None` leaves the field out.

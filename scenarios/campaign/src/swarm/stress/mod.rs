@@ -118,7 +118,7 @@ pub(super) fn draw(seed: u64) -> Scenario {
     let unit_ms = if is_wide { wide::UNIT_MS } else { unit_ms };
     let changes_minimum = dice.percent(if kind == Replication { 60 } else { 20 });
 
-    let scenario = Scenario { defaults: Preset::Short, ..Scenario::default() };
+    let scenario = Scenario { is_generated: true, defaults: Preset::Short, ..Scenario::default() };
     let mut storm = Storm { kind, safety, unit_ms, changes_minimum, is_wide, dice, scenario };
     storm.scenario.name = super::NAME.to_owned();
     storm.scenario.tags = [kind.tag(), safety.tag(), TAG].map(str::to_owned).into();

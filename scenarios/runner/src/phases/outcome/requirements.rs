@@ -16,7 +16,7 @@ const NONE_READ: &str = "no record was read";
 
 /// Where the schedule has fewer faults than the nemeses ask for.
 pub(in crate::phases) fn shortfalls(scenario: &Scenario, schedule: &Schedule) -> Vec<Requirement> {
-    if scenario.is_generated() {
+    if scenario.is_generated {
         let has_draws = schedule.steps.iter().any(|step| matches!(step.origin, Origin::Nemesis { .. }));
         let is_idle = !has_draws && !scenario.nemesis.is_empty();
         return Vec::from_iter(is_idle.then(|| Fault.missing("any-nemesis", "no nemesis fired")));
@@ -130,7 +130,7 @@ fn of_workloads(scenario: &Scenario, custom: usize, evidence: &Evidence) -> Vec<
     }
     if needs.contains(&Needs::Record) {
         // Nobody has asked for the consumers of a generated scenario, and the final reads check its records.
-        all.push(with_cases("records-read", total(Needs::Record), NONE_READ).required_if(!scenario.is_generated()));
+        all.push(with_cases("records-read", total(Needs::Record), NONE_READ).required_if(!scenario.is_generated));
     }
 
     for (index, need) in needs.into_iter().enumerate() {
@@ -140,7 +140,7 @@ fn of_workloads(scenario: &Scenario, custom: usize, evidence: &Evidence) -> Vec<
             Needs::Record if total(need) == 0 => NONE_READ.to_owned(),
             _ => need.lack(&name),
         };
-        all.push(with_cases(&name, need.cases(work[index]), &lack).required_if(!scenario.is_generated()));
+        all.push(with_cases(&name, need.cases(work[index]), &lack).required_if(!scenario.is_generated));
     }
     all
 }

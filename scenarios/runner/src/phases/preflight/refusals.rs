@@ -62,7 +62,7 @@ pub fn refused_workloads(scenario: &Scenario) -> Vec<String> {
 
 /// Returns an error message for each nemesis that the fault budget never allows.
 pub fn refused_nemeses(scenario: &Scenario) -> Vec<String> {
-    if scenario.is_generated() || scenario.expect.verdict == ExpectedVerdict::Inconclusive {
+    if scenario.is_generated || scenario.expect.verdict == ExpectedVerdict::Inconclusive {
         return Vec::new();
     }
     let refusal = |index| {

@@ -3,7 +3,7 @@
 use super::ExploreArgs;
 use crate::arguments::{Common, SettingArgs};
 use crate::inputs::selection::{is_file, load_scenario};
-use crate::inputs::settings::Settings;
+use crate::inputs::settings::{Settings, uncheckable};
 use crate::inputs::{folders, simulated_application};
 use checker::{Requirement, RequirementKind, Requirements};
 use reports::text::{counted, list};
@@ -243,13 +243,17 @@ fn runnable(mut scenarios: Vec<Named>, software: &Software, is_typed: &dyn Fn(&N
     }
     scenarios.retain(|named| !is_idle(named));
 
-    scenarios.retain(|named| is_typed(named) || named.is_swarm() || can_run_on(software, &named.scenario));
+    let can_run = |one: &Named| {
+        can_run_on(software, &one.scenario) && uncheckable(software, &one.named, &one.scenario).is_empty()
+    };
+    scenarios.retain(|named| is_typed(named) || named.is_swarm() || can_run(named));
     if scenarios.is_empty() {
         let why = how_to_ask(software);
         return Err(Error::NothingSelected(format!("this broker can run none of the scenarios; {why}")));
     }
 
-    Ok(scenarios.into_iter().map(|one| one.on(software)).collect())
+    // The other scenarios get their broker with their settings, which must see what the user has written.
+    Ok(scenarios.into_iter().map(|one| if one.is_swarm() { one.on(software) } else { one }).collect())
 }
 
 fn with_settings(
