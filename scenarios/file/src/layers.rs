@@ -12,6 +12,8 @@ struct Layer {
     /// Spaces up to `start`, and then the file's text. So no position is in two layers.
     padded: String,
     start: usize,
+    /// `trial` has written the text from the files of `--config`, so its lines mean nothing to the user.
+    is_description: bool,
 }
 
 /// The scenario comes first, and each further layer is the base of those before it.
@@ -19,12 +21,21 @@ pub(crate) struct Layers(Vec<Layer>);
 
 impl Layers {
     pub(crate) fn new(file: &str, text: &str) -> Self {
-        Layers(vec![Layer { file: file.to_owned(), padded: text.to_owned(), start: 0 }])
+        Layers(vec![Layer { file: file.to_owned(), padded: text.to_owned(), start: 0, is_description: false }])
     }
 
     pub(crate) fn add_base(&mut self, file: &str, text: &str) {
+        self.add(file, text, false);
+    }
+
+    /// Adds the result of [`crate::Overrides::description`] as the last base.
+    pub(crate) fn add_description(&mut self, text: &str) {
+        self.add("--config", text, true);
+    }
+
+    fn add(&mut self, file: &str, text: &str, is_description: bool) {
         let start = self.0.last().map_or(0, |last| last.padded.len() + 1);
-        self.0.push(Layer { file: file.to_owned(), padded: " ".repeat(start) + text, start });
+        self.0.push(Layer { file: file.to_owned(), padded: " ".repeat(start) + text, start, is_description });
     }
 
     /// The name and the text of each file.
@@ -50,7 +61,8 @@ impl Layers {
     pub(crate) fn diagnostics(&self, mut errors: Vec<Diagnostic>) -> Diagnostics {
         let position = |error: &Diagnostic| error.span.as_ref().map_or(0, |span| span.start);
         let last = errors.iter().map(position).max().unwrap_or(0);
-        let Layer { file, padded, start } = &self.0[self.0.partition_point(|layer| layer.start <= last) - 1];
+        let Layer { file, padded, start, is_description } =
+            &self.0[self.0.partition_point(|layer| layer.start <= last) - 1];
 
         errors.retain(|error| position(error) >= *start);
         for error in &mut errors {
@@ -59,7 +71,29 @@ impl Layers {
                 *span = span.start - start..span.end - start;
             }
         }
+        if *is_description {
+            name_topics(&mut errors, &padded[*start..]);
+            return Diagnostics::new(file, "", errors);
+        }
         Diagnostics::new(file, &padded[*start..], errors)
+    }
+}
+
+/// Replaces the positions in the description of a cluster, whose topics come last, by the names of those topics.
+fn name_topics(errors: &mut [Diagnostic], description: &str) {
+    let document = DeTable::parse(description).ok();
+    let topics = document.as_ref().and_then(|document| document.get_ref().get("topic")?.get_ref().as_array());
+    for error in errors {
+        let position = error.span.take().map_or(0, |span| span.start);
+        let topic = topics.and_then(|topics| topics.iter().rfind(|topic| topic.span().start <= position));
+        error.message = match topic.and_then(|topic| topic.get_ref().get("name")?.get_ref().as_str()) {
+            Some(name) => format!("topic `{}`: {}", name.escape_debug(), error.message),
+            None => format!("the cluster: {}", error.message),
+        };
+        error.context = None;
+        if !error.label.is_empty() {
+            error.help.insert(0, std::mem::take(&mut error.label));
+        }
     }
 }
 

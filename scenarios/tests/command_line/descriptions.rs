@@ -174,3 +174,28 @@ fn a_broker_above_the_hundredth_is_not_taken_for_a_controller() {
     );
     user.sees("run large.toml --seed 1 --no-files -v", 0, &["broker-101 shuts down", "broker-102 becomes leader"]);
 }
+
+#[test]
+fn a_base_without_a_name_is_not_a_scenario() {
+    let user = User::new();
+    std::fs::create_dir(user.0.path().join("team")).unwrap();
+    user.write("team/base.toml", "topic = [{ name = 'orders' }]");
+    user.write("team/MINE.TOML", &format!("extends = 'base.toml'\n{ONLY_CLIENTS}"));
+    user.sees("explore ./team --runs 1", 0, &["1 run: 1 pass"]);
+    user.sees("explore team/base.toml team/MINE.TOML --runs 1", 0, &["1 run: 1 pass"]);
+    user.sees("scenario check team/base.toml team/MINE.TOML", 0, &["ok, scenario mine"]);
+
+    // No file extends this one, so its author has forgotten the name.
+    user.write("team/other.toml", "topic = [{ name = 'orders' }]");
+    user.sees("explore ./team --runs 1", 14, &["`name` is missing", "other.toml"]);
+}
+
+#[test]
+fn an_error_in_a_described_cluster_names_its_topic_and_no_line() {
+    let user = User::new();
+    user.write("mine.toml", ONLY_CLIENTS);
+    let topic = |name, count| format!("Topic: {name}\tPartitionCount: {count}\tReplicationFactor: 3\tConfigs: \n");
+    user.write("topics.txt", &[topic("clicks", 1), topic("orders", 9901), topic("views", 1)].concat());
+    let text = user.sees("scenario check mine.toml --config topics.txt", 14, &["topic `orders`: ", "9900"]);
+    assert!(!text.contains("partitions = "), "{text}");
+}

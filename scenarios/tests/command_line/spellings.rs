@@ -105,3 +105,14 @@ fn a_wrong_flag_in_the_file_of_a_system_is_named() {
         assert!(!user.sees(RUN, 14, &["own/shop.toml: ", why]).contains("hunter2"));
     }
 }
+
+#[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
+fn the_extension_of_a_brokers_file_may_be_in_upper_case() {
+    let user = User::new();
+    for file in ["BROKER.TOML", "broker.conf"] {
+        user.write(file, "[service.node]\ncommand = 'true'\n[kafka]\nbrokers = ['other:9092']");
+    }
+    user.sees("scenario check tiny.toml --kafka BROKER.TOML", 14, &["expected one of the hosts node"]);
+    user.sees("scenario check tiny.toml --kafka broker.conf", 2, &["does not end in .toml"]);
+}

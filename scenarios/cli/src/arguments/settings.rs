@@ -68,7 +68,8 @@ impl BrokerArgs {
     /// The value of `--kafka`, if it names the file of a system.
     pub(crate) fn system(&self) -> Option<&str> {
         let is_file = |path: &Path| {
-            let has_extension = path.extension().is_some_and(|end| SYSTEM_FILES.iter().any(|known| end == *known));
+            let has_extension =
+                path.extension().is_some_and(|end| SYSTEM_FILES.iter().any(|known| end.eq_ignore_ascii_case(known)));
             has_extension && !path.is_dir()
         };
         self.kafka.as_deref().filter(|given| is_file(given.as_ref()))

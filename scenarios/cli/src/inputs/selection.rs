@@ -5,6 +5,7 @@ use scenarios_file::{ClientKind, Diagnostics, Loaded};
 use scenarios_program::{Error, Result};
 use scenarios_runner::planted_bugs::PLANTED_BUGS;
 use scenarios_spec::MUSEUM;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// Finds a scenario in the catalog, or reads it from a file.
@@ -43,6 +44,23 @@ pub(crate) fn load_file(clients: ClientKind, path: &Path, described: Option<&str
 pub(crate) fn is_file(named: &str) -> bool {
     let path = Path::new(named);
     path.extension().is_some() || path.components().count() > 1 || path.is_file()
+}
+
+/// The top-level keys of a file. `None` unless it is valid TOML.
+pub(crate) fn read_table(path: &Path) -> Option<toml::Table> {
+    user_text::read(path, scenarios_file::MAX_FILE_BYTES as u64).ok()?.parse().ok()
+}
+
+/// Removes each file without a name that another of these files extends. Such a base is not a scenario. Any other file
+/// without a name remains, so that its error is shown.
+pub(crate) fn remove_bases<P: AsRef<Path>>(files: &mut Vec<P>) {
+    let base_of = |file: &Path| {
+        let base = file.with_file_name(read_table(file)?.get("extends")?.as_str()?).canonicalize().ok()?;
+        let is_only_base = read_table(&base)?.keys().all(|key| key != "name" && key != "extends");
+        is_only_base.then_some(base)
+    };
+    let bases = BTreeSet::from_iter(files.iter().filter_map(|file| base_of(file.as_ref())));
+    files.retain(|file| !file.as_ref().canonicalize().is_ok_and(|file| bases.contains(&file)));
 }
 
 fn checked(loaded: Loaded, color: bool) -> Result<Loaded> {

@@ -266,6 +266,14 @@ pub(crate) fn software_on(machine: &Machine, args: &BrokerArgs) -> Result<Softwa
         args.refuse_with_system(&[(!tuned.is_empty(), tuned), (args.cold_jvm, "--cold-jvm")])?;
         return brokers::describe(file).map_err(|why| Error::InvalidFile(format!("{}: {why}", OneLine(file))));
     }
+    // A version wins over a file of the same name.
+    if Path::new(given).is_file() && !given.starts_with(|first: char| first.is_ascii_digit()) {
+        let why = format!(
+            "`{given}` is a file, but its name does not end in .toml (a system file) or in .yaml, .yml or .json \
+             (a Compose file); for a distribution of Apache Kafka, unpack it and name its folder"
+        );
+        return Err(refuse("--kafka", &[why], Error::Usage));
+    }
     software_of(given, &args.tuning.clone().into(), args.cold_jvm, machine)
         .map_err(|error| unavailable("--kafka", error))
 }

@@ -132,7 +132,7 @@ fn load(
             .map_err(|errors| parse_for(clients, &file, &text).err().unwrap_or(errors))?
     } else {
         add_base(&mut layers, path, &text)?;
-        described.into_iter().for_each(|text| layers.add_base("--config", text));
+        described.into_iter().for_each(|text| layers.add_description(text));
         parse_layers(clients, &layers)?
     };
     check_layers(clients, &layers, &scenario)?;

@@ -74,7 +74,8 @@ pub fn describe(given: &str) -> Result<Software, String> {
     sim_guest::probe().map_err(|why| why.to_string())?;
     let path = Path::new(given).canonicalize().map_err(|error| error.to_string())?;
     learn_env_file(path.parent().unwrap_or(&path));
-    let is_compose = path.extension().is_some_and(|end| end == "yaml" || end == "yml" || end == "json");
+    let is_compose =
+        path.extension().is_some_and(|end| ["yaml", "yml", "json"].iter().any(|known| end.eq_ignore_ascii_case(known)));
     let (mut members, compose, keys) = if is_compose { of_compose(&path)? } else { of_system(&path)? };
 
     let mut system = layout(&mut members, &keys)?;

@@ -2,7 +2,7 @@
 
 use super::ExploreArgs;
 use crate::arguments::{Common, SettingArgs};
-use crate::inputs::selection::{is_file, load_scenario};
+use crate::inputs::selection::{is_file, load_scenario, read_table, remove_bases};
 use crate::inputs::settings::{Settings, uncheckable};
 use crate::inputs::{folders, simulated_application};
 use checker::{Requirement, RequirementKind, Requirements};
@@ -91,13 +91,11 @@ fn expand(name: &str, tags: &[String]) -> Result<Vec<String>> {
 /// Leaves out the files of other tools. A file that cannot be read counts, so that its error is shown.
 fn is_scenario(path: &Path) -> bool {
     let is_foreign = || {
-        let text = user_text::read(path, scenarios_file::MAX_FILE_BYTES as u64).ok();
-        let table = text.and_then(|text| text.parse::<toml::Table>().ok());
-        table.is_some_and(|table| {
+        read_table(path).is_some_and(|table| {
             !["name", "extends", "topic", "workload", "step", "nemesis"].iter().any(|key| table.contains_key(*key))
         })
     };
-    path.extension().is_some_and(|extension| extension == "toml") && !is_foreign()
+    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml")) && !is_foreign()
 }
 
 pub(super) fn select_with_settings(
@@ -176,7 +174,8 @@ fn select_with_tags(args: &ExploreArgs, application: Option<&Application>, commo
     }
     let all = [if args.swarm { swarm::NAME } else { "" }.to_owned()];
     let names = if args.scenarios.is_empty() { &all[..] } else { &args.scenarios };
-    let names = names.iter().map(|name| expand(name, &args.tags)).collect::<Result<Vec<_>, _>>()?.concat();
+    let mut names = names.iter().map(|name| expand(name, &args.tags)).collect::<Result<Vec<_>, _>>()?.concat();
+    remove_bases(&mut names);
     let mut scenarios = match application {
         Some(application) => names.iter().map(|name| load_for(application, name, common)).collect::<Result<_, _>>()?,
         None if names.is_empty() => Vec::new(),

@@ -75,6 +75,8 @@ fn text_of(name: &str, seed: Option<u64>) -> Result<String> {
 fn check(files: &[PathBuf], settings: &Settings, common: &Common) -> Result<()> {
     let mut valid = Vec::new();
     let mut errors = Vec::new();
+    let mut files = Vec::from_iter(files);
+    selection::remove_bases(&mut files);
     for path in files {
         let loaded = selection::load_file(
             settings.software.client_kind(),
