@@ -39,6 +39,7 @@ pub use model::{
 };
 pub use render::html::page;
 pub use render::json::{check_json, run_json};
+pub use render::origin::{KafkaOrigin, RunOrigin};
 pub use render::{glossary, html, lessons, live, playground, terminal};
 pub use stored::recorded_run::add_recorded_run;
 pub use text::hex::{Fingerprint, Seed};

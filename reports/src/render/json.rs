@@ -14,6 +14,7 @@ use crate::analysis::verdict::notes::notes_json;
 use crate::model::changes::Changes;
 use crate::model::guests::Guests;
 use crate::model::kafka::Kafka;
+use crate::render::origin::RunOrigin;
 use broker_types::NodeId;
 use checker::{Context, Reason, Violation};
 use serde_json::{Value, json};
@@ -31,13 +32,10 @@ pub fn run_json(report: &RunReport) -> Value {
     let mut json = json!({
         "schema": SCHEMA,
         "scenario": report.scenario,
-        "seed": report.seed_text(),
         "verdict": report.verdict,
         "expected": report.expected,
         "reasons": report.reasons,
         "requirements": report.requirements(),
-        "fingerprint": format!("{:032x}", report.fingerprint),
-        "commit": report.commit,
         "events": report.events,
         "simulated_ms": report.simulated_ms,
         "marks": report.marks,
@@ -56,9 +54,7 @@ pub fn run_json(report: &RunReport) -> Value {
         "groups": groups::groups_json(&run.clients.groups),
         "application": report.notes.application,
         "assumptions": notes_json(&report.notes.listed),
-        "bug": report.bug,
         "known": report.known,
-        "reproduce": report.reproduce,
         "faults": run.faults.iter().map(|fault| json!({
             "kind": fault.kind,
             "target": fault.target,
@@ -77,13 +73,23 @@ pub fn run_json(report: &RunReport) -> Value {
     if let Some(guests) = &run.guests {
         json["guests"] = guests.json();
     }
-    if let Some(file) = &run.system {
-        json["system"] = json!(file);
-    }
     if let Some(kafka) = &run.kafka {
         json["kafka"] = kafka.json();
     }
+    merge(&mut json, json!(RunOrigin::of(report)));
     json
+}
+
+/// Adds the fields of `more` to an object, and to the objects within it.
+fn merge(json: &mut Value, more: Value) {
+    match (json, more) {
+        (Value::Object(fields), Value::Object(more)) => {
+            for (key, value) in more {
+                merge(fields.entry(key).or_insert(Value::Null), value);
+            }
+        }
+        (json, more) => *json = more,
+    }
 }
 
 pub(crate) fn check(check: &CheckLine) -> Value {
@@ -165,9 +171,7 @@ impl Guests {
         json!({
             "instances": self.instances,
             "hosts": self.hosts,
-            "repeatable": !self.has_forced_switch,
             "notices": self.notices,
-            "inputs": self.inputs,
         })
     }
 }
@@ -176,21 +180,14 @@ impl Kafka {
     fn json(&self) -> Value {
         let busy = |(at, node, name): &(Duration, NodeId, String)| json!({ "at_ms": at.as_millis() as u64, "node": node, "name": name });
         json!({
-            "version": self.version,
-            "jars": self.jars,
             "upgrade_to": self.upgrade_to,
-            "upgrade_jars": self.upgrade_jars,
             "busy_threads": Vec::from_iter(self.busy_threads.iter().map(busy)),
-            "java": self.java,
-            "flags": self.flags,
             "patched_classes": self.patched_classes,
             "agent": self.missing_probes.is_some(),
             "missing_probes": self.missing_probes,
             "changed_methods": self.changes.as_ref().map(Changes::json),
-            "warm_jvm": self.has_warm_jvm,
             "known_bug": self.known_bug,
             "known_violations": self.known_violations,
-            "repeatable": !self.has_forced_switch,
         })
     }
 }

@@ -5,5 +5,6 @@ pub mod html;
 pub(crate) mod json;
 pub mod lessons;
 pub mod live;
+pub(crate) mod origin;
 pub mod playground;
 pub mod terminal;

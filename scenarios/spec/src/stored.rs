@@ -1,9 +1,9 @@
 //! The spec in the folder of a run, and its recovery from the folders of releases that stored none.
 
-use reports::Seed;
+use reports::{RunOrigin, Seed};
 use scenarios_application::RECORDING;
+use scenarios_file::Scenario;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::path::Path;
 
 /// A [`StoredSpec`]. Folders before version 5 do not have it.
@@ -44,18 +44,18 @@ impl StoredSpec {
     ///
     /// # Errors
     /// What is wrong with the seed in the results.
-    pub fn of_older_folder(folder: &Path, results: &Value) -> Result<Self, &'static str> {
-        let command = results["reproduce"].as_str().unwrap_or_default().trim_start_matches("cargo ");
+    pub fn of_older_folder(folder: &Path, origin: &RunOrigin) -> Result<Self, &'static str> {
+        let command = origin.reproduce.trim_start_matches("cargo ");
         let has_flag = |flag| command.split(' ').take_while(|word| *word != "--").any(|word| word == flag);
-        let clients = match results.get("guests") {
+        let clients = match origin.guests {
             Some(_) => StoredClients::Simulated,
             None if command.starts_with("trial replay ") || folder.join(RECORDING).exists() => StoredClients::Recorded,
             None => StoredClients::Workloads,
         };
         Ok(StoredSpec {
             replay: None,
-            seed: results["seed"].as_str().unwrap_or_default().parse()?,
-            bug: results["bug"].as_str().map(str::to_owned),
+            seed: origin.seed.parse()?,
+            bug: origin.bug.clone(),
             clients,
             derives_facts: has_flag("--derive-facts"),
             from_wire: clients == StoredClients::Workloads && has_flag("--from-wire"),
@@ -64,14 +64,22 @@ impl StoredSpec {
     }
 }
 
+/// Up to 7e3fd76, the scenario in a folder stated all features, also those that its Apache Kafka lacked. So a stored
+/// scenario requires its features only if a later release has run it on Apache Kafka. Our broker has them all.
+pub fn drop_unrequired_features(scenario: &mut Scenario, origin: &RunOrigin) {
+    if origin.kafka.as_ref().is_none_or(|kafka| kafka.flags.is_none()) {
+        scenario.cluster.required = Default::default();
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     fn recovered(mut results: Value) -> StoredSpec {
         results["seed"] = "000000000000002a".into();
-        StoredSpec::of_older_folder("no-such-folder".as_ref(), &results).unwrap()
+        StoredSpec::of_older_folder("no-such-folder".as_ref(), &serde_json::from_value(results).unwrap()).unwrap()
     }
 
     #[test]
@@ -84,7 +92,8 @@ mod tests {
 
     #[test]
     fn the_arguments_of_an_application_are_not_flags_of_the_run() {
-        let spec = recovered(json!({ "guests": {}, "reproduce": "trial run idle -- app --derive-facts" }));
+        let spec =
+            recovered(json!({ "guests": { "inputs": {} }, "reproduce": "trial run idle -- app --derive-facts" }));
         assert_eq!((spec.clients, spec.derives_facts), (StoredClients::Simulated, false));
     }
 }

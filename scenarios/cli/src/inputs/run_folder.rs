@@ -5,7 +5,7 @@ use super::{selection, simulated_application};
 use crate::arguments::BrokerArgs;
 use broker_security::TestUser;
 use reports::guests::Inputs;
-use reports::{Fingerprint, RunReport};
+use reports::{Fingerprint, KafkaOrigin, RunOrigin, RunReport};
 use scenarios_application::simulated::{Application, COMMAND_OPTIONS, CommandOptions};
 use scenarios_application::{Finished, MAX_SIZE, RECORDING, Recording};
 use scenarios_campaign::record::determinism::{first_difference, read_checkpoints};
@@ -15,7 +15,7 @@ use scenarios_host::machine::{MACHINE, Machine, Record, WITHHELD};
 use scenarios_program::{Error, Result, secrets};
 use scenarios_runner::phases::Options;
 use scenarios_spec::folder::CHECKPOINTS;
-use scenarios_spec::stored::{SPEC, StoredClients, StoredSpec};
+use scenarios_spec::stored::{SPEC, StoredClients, StoredSpec, drop_unrequired_features};
 use scenarios_spec::{ClientSpec, RunSpec};
 use serde_json::Value;
 use sim::trace::Checkpoint;
@@ -49,8 +49,7 @@ pub(crate) struct Recorded {
     /// The options of a command that ran inside the world, and what its run depended on.
     guests: Option<(CommandOptions, Inputs)>,
     has_forced_switch: bool,
-    /// The object `kafka` of its results; null for our broker.
-    kafka: Value,
+    kafka: Option<KafkaOrigin>,
     /// The file that described its brokers, and what they depended on.
     system: Option<(String, Inputs)>,
 }
@@ -94,23 +93,22 @@ pub(crate) fn folder_of(path: &Path) -> PathBuf {
     }
 }
 
-fn read_guests(folder: Folder<'_>, results: &Value) -> Result<(CommandOptions, Inputs)> {
-    let inputs =
-        serde_json::from_value(results["guests"]["inputs"].clone()).map_err(|error| invalid(folder, RESULTS, error))?;
+fn read_guests(folder: Folder<'_>, inputs: Option<Inputs>) -> Result<(CommandOptions, Inputs)> {
+    let inputs = inputs.ok_or_else(|| invalid(folder, RESULTS, "it has no `guests`"))?;
     let options = CommandOptions::decode(&read_bytes(folder, COMMAND_OPTIONS)?)
         .map_err(|why| invalid(folder, COMMAND_OPTIONS, why))?;
     Ok((options, inputs))
 }
 
-/// The further flags in the object `kafka` of a run's results, for a shell. They are only printed, and never applied.
-fn tuning_flags(kafka: &Value) -> String {
-    let words = kafka["flags"].as_array().into_iter().flatten().filter_map(Value::as_str);
+/// The further flags of a run's Apache Kafka, for a shell. They are only printed, and never applied.
+fn tuning_flags(kafka: Option<&KafkaOrigin>) -> String {
+    let words = kafka.into_iter().flat_map(|kafka| kafka.flags.iter().flatten());
     words.fold(String::new(), |line, word| format!("{line} {}", scenarios_program::shell::quote(word)))
 }
 
-fn read_spec(folder: Folder<'_>, results: &Value) -> Result<StoredSpec> {
+fn read_spec(folder: Folder<'_>, origin: &RunOrigin) -> Result<StoredSpec> {
     if !folder.has(SPEC) {
-        return StoredSpec::of_older_folder(folder.path, results).map_err(|why| invalid(folder, "its seed", why));
+        return StoredSpec::of_older_folder(folder.path, origin).map_err(|why| invalid(folder, "its seed", why));
     }
     serde_json::from_str(&read_text(folder, SPEC)?).map_err(|error| invalid(folder, SPEC, error))
 }
@@ -160,21 +158,21 @@ impl Recorded {
     /// Reads the folder of a run.
     pub(crate) fn load<'a>(folder: impl Into<Folder<'a>>) -> Result<Self> {
         let folder = folder.into();
-        let results = read_results(folder)?;
-        let text = |key: &str| results.get(key).and_then(Value::as_str);
-        let Some(fingerprint) = text("seed").and(text("fingerprint")).and_then(|hex| hex.parse().ok()) else {
+        let origin: RunOrigin =
+            serde_json::from_value(read_results(folder)?).map_err(|error| invalid(folder, RESULTS, error))?;
+        let (false, Ok(fingerprint)) = (origin.seed.is_empty(), origin.fingerprint.parse()) else {
             return Err(invalid(folder, RESULTS, "it has no seed or no fingerprint"));
         };
-        let stored = read_spec(folder, &results)?;
+        let inputs = || origin.guests.as_ref().map(|guests| guests.inputs.clone());
+        let stored = read_spec(folder, &origin)?;
         let seed = stored.seed.0;
         let (clients, guests) = match stored.clients {
             StoredClients::Workloads => (ClientSpec::Workloads, None),
-            StoredClients::Simulated => (ClientSpec::Workloads, Some(read_guests(folder, &results)?)),
+            StoredClients::Simulated => (ClientSpec::Workloads, Some(read_guests(folder, inputs())?)),
             StoredClients::Recorded => (ClientSpec::Recorded(read_recording(folder)?.into()), None),
         };
 
-        let inputs = || serde_json::from_value(results["guests"]["inputs"].clone()).unwrap_or_default();
-        let system = text("system").map(|file| (file.to_owned(), inputs()));
+        let system = origin.system.clone().map(|file| (file, inputs().unwrap_or_default()));
         let kind = match &guests {
             Some((options, _)) => ClientKind::Guests(options.instances),
             None if system.is_some() => ClientKind::OwnWithServices,
@@ -185,12 +183,8 @@ impl Recorded {
             packed.as_ref().map_or(folder.path.join(SCENARIO), sim_guest::path_of_open).to_string_lossy().into_owned();
         let Loaded { mut scenario, text: source, .. } =
             scenarios_file::check_stored(kind, file.as_ref()).map_err(|errors| selection::invalid(&errors, false))?;
-        // Up to 7e3fd76, the file of a folder had all features, also those that its Kafka lacked. Our broker has them all.
-        if results["kafka"]["flags"].is_null() {
-            scenario.cluster.required = Default::default();
-        }
-        let usual_disk =
-            if results["kafka"].is_null() && system.is_none() { DiskModel::Torn } else { DiskModel::Ordered };
+        drop_unrequired_features(&mut scenario, &origin);
+        let usual_disk = if origin.kafka.is_none() && system.is_none() { DiskModel::Torn } else { DiskModel::Ordered };
         let in_catalog = scenarios_file::find(&scenario.name).filter(|found| {
             let mut built_in = found.scenario.clone();
             built_in.disk.model.get_or_insert(usual_disk);
@@ -208,13 +202,13 @@ impl Recorded {
             spec: RunSpec { clients, from_wire: stored.from_wire, ..RunSpec::new(&named, scenario, seed) },
             source: in_catalog.map_or((file, source), |found| (found.file, found.text)),
             bug: stored.bug,
-            commit: text("commit").unwrap_or("unknown").to_owned(),
+            commit: origin.commit.unwrap_or_else(|| "unknown".to_owned()),
             fingerprint,
             checkpoints: read_checkpoints(&read_text(folder, CHECKPOINTS)?),
-            kafka: results["kafka"].clone(),
+            kafka: origin.kafka,
             system,
             guests,
-            has_forced_switch: results["guests"]["repeatable"] == false,
+            has_forced_switch: origin.guests.is_some_and(|guests| !guests.repeatable),
         })
     }
 
@@ -243,9 +237,8 @@ impl Recorded {
     /// A command of `trial` for this run, with all that its folder may not choose.
     pub(crate) fn line_to_type(&self, (verb, folder): (&str, &Path)) -> String {
         use scenarios_program::shell::{program, quote, quote_path};
-        let kafka = self.kafka["version"]
-            .as_str()
-            .map(|version| format!(" --kafka {}{}", quote(version), tuning_flags(&self.kafka)));
+        let kafka =
+            self.kafka.as_ref().map(|kafka| format!(" --kafka {}{}", quote(&kafka.version), tuning_flags(Some(kafka))));
         let kafka = kafka.or(self.system.as_ref().map(|(file, _)| format!(" --kafka {}", quote(file))));
         let command = self.guests.as_ref().map(|(options, inputs)| options.typed(&inputs.command));
         format!(
@@ -281,10 +274,10 @@ impl Recorded {
         if self.system.is_some() && typed.system().is_none() {
             return Err(self.ask_to_type("the brokers of this run only start if you name their file", (verb, folder)));
         }
-        if !self.kafka["version"].is_string() || typed.kafka.is_some() {
+        if self.kafka.is_none() || typed.kafka.is_some() {
             return Ok(BrokerArgs {
                 derive_facts: self.spec.scenario.cluster.software.derives_facts(),
-                cold_jvm: self.kafka["warm_jvm"] == false,
+                cold_jvm: self.kafka.as_ref().is_some_and(|kafka| !kafka.warm_jvm),
                 ..typed
             });
         }
@@ -312,26 +305,27 @@ impl Recorded {
     }
 
     fn changes_of_kafka(&self, later: &RunReport) -> Vec<String> {
-        let now = reports::run_json(later)["kafka"].take();
-        let parts = [
-            ("version", "the version of Apache Kafka"),
-            ("jars", "the hash of its jars"),
-            ("upgrade_jars", "the hash of the jars of --upgrade-to"),
-            ("java", "the version of Java"),
+        let now = RunOrigin::of(later).kafka;
+        let both = [self.kafka.as_ref(), now.as_ref()];
+        let change = |what: &str, part: fn(&KafkaOrigin) -> Option<&str>| {
+            let [before, after] = both.map(|kafka| kafka.and_then(part).unwrap_or("none"));
+            (before != after).then(|| format!("{what} was {before}, and is {after}"))
+        };
+        let changed = [
+            change("the version of Apache Kafka", |kafka| Some(&kafka.version)),
+            change("the hash of its jars", |kafka| kafka.jars.as_deref()),
+            change("the hash of the jars of --upgrade-to", |kafka| kafka.upgrade_jars.as_deref()),
+            change("the version of Java", |kafka| kafka.java.as_deref()),
         ];
-        let changed = parts.into_iter().filter(|(key, _)| self.kafka[key] != now[key]).map(|(key, what)| {
-            let [before, after] = [&self.kafka, &now].map(|kafka| kafka[key].as_str().unwrap_or("none"));
-            format!("{what} was {before}, and is {after}")
-        });
-        let is_forced = [&self.kafka, &now].iter().any(|kafka| kafka["repeatable"] == false);
-        let flags = tuning_flags(&self.kafka);
-        let tuned = (flags != tuning_flags(&now)).then(|| {
+        let is_forced = both.iter().flatten().any(|kafka| !kafka.repeatable);
+        let [flags, later_flags] = both.map(tuning_flags);
+        let tuned = (flags != later_flags).then(|| {
             format!(
                 "the recorded run had{}",
                 if flags.is_empty() { " no --patch, --jvm-option or --kafka-log" } else { &flags }
             )
         });
-        changed.chain(tuned).chain(is_forced.then(|| FORCED.to_owned())).collect()
+        changed.into_iter().flatten().chain(tuned).chain(is_forced.then(|| FORCED.to_owned())).collect()
     }
 
     /// Why a later run of guests can differ from the recorded one, in phrases. `of_machine` are those that a replay could not restore.
@@ -434,7 +428,7 @@ impl Recorded {
             let why = "this needs the run's brokers again, which only `trial replay FOLDER --kafka FILE` starts";
             return Err(Error::Usage(format!("{}: {why}", folder.display())));
         }
-        if !self.kafka.is_null() {
+        if self.kafka.is_some() {
             let why = "this needs Apache Kafka again, which only `trial replay FOLDER --kafka VERSION` starts";
             return Err(Error::Usage(format!("{}: {why}", folder.display())));
         }
