@@ -31,7 +31,7 @@ impl ExternalClients {
     }
 
     pub(crate) fn of_guests(plan: ClientSetup, application: Arc<simulated::Application>) -> Arc<Self> {
-        let identifiers = if plan.goal.follows_input { Identifiers::of(&plan.goal).map(Arc::new) } else { None };
+        let identifiers = plan.goal.destinations().and_then(|_| Identifiers::of(&plan.goal)).map(Arc::new);
         let (source, activity) = Default::default();
         Arc::new(ExternalClients { plan, application: Some(application), identifiers, source, activity })
     }

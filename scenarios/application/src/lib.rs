@@ -32,12 +32,12 @@ pub use activity::work_profile::Profile;
 pub use bridge::instance::AFTER_FAILURE;
 pub use external_clients::ExternalClients;
 pub(crate) use external_clients::Source;
-pub use input::goal::Goal;
+pub use input::goal::{Goal, GoalInput};
+pub use input::result_check::{Copies, Destinations, Guarantee, ResultCheck, SameResult};
 pub use input::scenario_defaults::{add_defaults, extend_retention};
 use input::writer;
 pub use input::{
-    Details, Feed, Guarantee, Identifiers, MAX_RECORDS, Requests, generated_records, is_of_kcat, read_json_records,
-    read_records,
+    Details, Feed, Identifiers, MAX_RECORDS, Requests, generated_records, is_of_kcat, read_json_records, read_records,
 };
 pub(crate) use messages::Input;
 pub use messages::Stop;

@@ -18,9 +18,7 @@ impl ClientSpec {
     pub fn given_dependencies(&self) -> Dependencies {
         let Some(goal) = self.goal() else { return Dependencies::default() };
         let folder = self.working_folder();
-        let input = goal.requests.as_ref().map_or_else(|| serde_json::to_vec(&goal.feed), serde_json::to_vec);
-        let input = input.expect("the input has a form in JSON");
-        let mut dependencies = Dependencies::of_application(&input, &folder);
+        let mut dependencies = Dependencies::of_application(&goal.input_as_json(), &folder);
 
         if let ClientSpec::Simulated(application) = self {
             let images = application.deployment.members.iter().filter_map(|member| member.image());

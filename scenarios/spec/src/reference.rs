@@ -1,9 +1,7 @@
 //! The two runs without faults that `--expect same-result` and the default check compare with.
 
 use super::{ClientSpec, RunSpec};
-use scenarios_application::Goal;
-use scenarios_application::verdict::results::{self, Expected};
-use scenarios_application::verdict::same_result::{self, Reference};
+use scenarios_application::{Goal, ResultCheck};
 use scenarios_file::Scenario;
 use scenarios_host::machine::Files;
 use scenarios_runner::phases::Options;
@@ -14,17 +12,11 @@ use std::time::Duration;
 const LATE_START: Duration = Duration::from_secs(61);
 const MAX_KNOWN: usize = 32;
 
-#[derive(Clone)]
-enum Learned {
-    LastValues(Reference),
-    Destinations(Result<Arc<Expected>, String>),
-}
+/// A check that has learned from its two runs, and what those runs have read.
+type Known = (ResultCheck, [Files; 2]);
 
-/// With what its two runs have read.
-type Known = (Learned, [Files; 2]);
-
-/// By the scenario without its faults. A process has only one application.
-static KNOWN: Mutex<Vec<(Scenario, Known)>> = Mutex::new(Vec::new());
+/// By the scenario without its faults, and the check before it has learned. A process has only one application.
+static KNOWN: Mutex<Vec<((Scenario, ResultCheck), Known)>> = Mutex::new(Vec::new());
 
 impl ClientSpec {
     /// `None` unless they are a program that is about to run.
@@ -40,10 +32,9 @@ impl ClientSpec {
 impl RunSpec {
     /// The same run with its reference. `None` if it needs none.
     pub(super) fn with_reference(&self) -> Result<Option<RunSpec>, String> {
-        if !self.clients.goal().is_some_and(|goal| goal.compares_results() || goal.follows_input) {
-            return Ok(None);
-        }
-        let (learned, read) = self.reference()?;
+        let check = self.clients.goal().and_then(|goal| goal.check.as_ref());
+        let Some(check) = check.filter(|check| check.needs_fault_free_runs()) else { return Ok(None) };
+        let (learned, read) = self.reference(check)?;
         let mut spec = RunSpec { machine: self.machine.fork(), ..self.clone() };
         read.iter().for_each(|files| spec.machine.include(files));
         let goal = match &mut spec.clients {
@@ -51,18 +42,15 @@ impl RunSpec {
             ClientSpec::RealTime(service) => &mut Arc::make_mut(service).goal,
             ClientSpec::Workloads | ClientSpec::Recorded(_) => return Ok(None),
         };
-        match learned {
-            Learned::LastValues(reference) => goal.reference = Some(reference),
-            Learned::Destinations(expected) => goal.expected = Some(expected),
-        }
+        goal.check = Some(learned);
         Ok(Some(spec))
     }
 
-    fn reference(&self) -> Result<Known, String> {
+    fn reference(&self, check: &ResultCheck) -> Result<Known, String> {
         let mut calm = self.scenario.clone();
         (calm.steps, calm.nemesis, calm.expect, calm.run.seed) = Default::default();
         let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, reference)) = known.iter().find(|(scenario, _)| *scenario == calm) {
+        if let Some((_, reference)) = known.iter().find(|(key, _)| key.0 == calm && key.1 == *check) {
             return Ok(reference.clone());
         }
 
@@ -86,13 +74,10 @@ impl RunSpec {
         };
         let runs = [run(0)?, run(1)?];
         let read = runs.each_ref().map(|run| run.machine.files());
-        let learned = if self.clients.goal().is_some_and(|goal| goal.follows_input) {
-            Learned::Destinations(results::learn(&runs).map(Arc::new))
-        } else {
-            Learned::LastValues(same_result::reference(runs))
-        };
+        let mut learned = check.clone();
+        learned.learn(runs);
         let reference = (learned, read);
-        known.insert(0, (calm, reference.clone()));
+        known.insert(0, ((calm, check.clone()), reference.clone()));
         known.truncate(MAX_KNOWN);
         Ok(reference)
     }

@@ -6,8 +6,8 @@ mod guests;
 mod samples;
 
 use samples::{assert_kept, json, unpacked, unpacked_with};
-use scenarios_application::Recording;
 use scenarios_application::simulated::CommandOptions;
+use scenarios_application::{Recording, ResultCheck};
 use scenarios_file::{Allowed, ClientKind, DiskModel, Preset};
 use scenarios_system::system_file::read_system;
 use serde_json::Value;
@@ -285,7 +285,7 @@ fn a_stored_input_keeps_its_headers_its_times_and_its_bursts() {
         let recording = Recording::decode(&read("runs/serve/outside.bin")).unwrap();
         let options = CommandOptions::decode(&read("runs/simulated/guests.bin")).unwrap();
 
-        for feed in [recording.plan.goal.feed.unwrap(), options.goal.feed.unwrap()] {
+        for feed in [recording.plan.goal.feed().unwrap(), options.goal.feed().unwrap()] {
             let (first, second) = (&feed.details[0], &feed.details[1]);
             assert_eq!((feed.records.len(), feed.burst), (4, Some(2)));
             assert_eq!((first.timestamp, second.partition), (Some(1_772_352_000_000), Some(1)));
@@ -303,8 +303,10 @@ fn a_recording_and_a_command_keep_whether_the_application_changes_values() {
         let recording = Recording::decode(&read("runs/serve/outside.bin")).unwrap();
         let options = CommandOptions::decode(&read("runs/simulated/guests.bin")).unwrap();
 
-        assert_eq!(recording.plan.goal.changes_values, changes_values);
-        assert_eq!(options.goal.changes_values, changes_values);
+        for check in [recording.plan.goal.check, options.goal.check] {
+            let Some(ResultCheck::Copies(copies)) = check else { panic!("{check:?}") };
+            assert_eq!(copies.changes_values, changes_values);
+        }
     }
 }
 

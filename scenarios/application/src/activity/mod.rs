@@ -87,8 +87,7 @@ pub(crate) struct Activity {
     pub(crate) gaps: Vec<String>,
     /// The scenario has clients of its own, so the run needs none from outside.
     pub(super) has_workloads: bool,
-    /// `--changes-values`
-    pub(super) changes_values: bool,
+
     /// The first topics that clients asked for.
     pub(crate) topics: Vec<String>,
     pub(super) habits: Habits,

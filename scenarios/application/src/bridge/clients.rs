@@ -48,7 +48,7 @@ impl Clients for ExternalClients {
     fn work<'a>(&'a self, setup: &'a Setup, schedule: Schedule) -> LocalBoxFuture<'a, Result<Faults<'a>, String>> {
         Box::pin(async move {
             let mut feeding = writer::fill(setup, self).await?;
-            if let Some(requests) = &self.plan.goal.requests {
+            if let Some(requests) = self.plan.goal.requests() {
                 feeding = Box::pin(sender::send(setup, self, requests));
             }
             let working = std::pin::pin!(traffic::run(setup, schedule, self));

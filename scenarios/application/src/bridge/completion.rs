@@ -18,7 +18,7 @@ pub(super) fn machine(clients: &ExternalClients) -> Option<Completion> {
         is_simulated: clients.application.is_some(),
         has_command: clients.plan.has_command,
         expects_copies: goal.copies().is_some(),
-        has_check: goal.has_check,
+        has_check: goal.has_check_process(),
         is_system: clients.is_system(),
         quiet_time: goal.quiet_time,
         extra_time: time_limit.unwrap_or_default().saturating_sub(CommandOptions::TIME_LIMIT),

@@ -74,7 +74,7 @@ impl Command {
             started: SimTime(0),
             running_since: SimTime(0),
             has_fetched: false,
-            is_consumer: member.role == Role::Command && plan.goal.requests.is_none(),
+            is_consumer: member.role == Role::Command && plan.goal.requests().is_none(),
             is_client: false,
             is_held: false,
             is_ready: false,

@@ -77,15 +77,17 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, c
     }
     let start = world.now();
     clients.activity().has_workloads = scene.shared.mailbox(|mailbox| !mailbox.scenario.workloads.is_empty());
-    clients.activity().changes_values = clients.plan.goal.changes_values;
+
     let (commands, goal) = (Commands::new(clients.members(), &clients.plan, start), &clients.plan.goal);
     let completion = completion::machine(&clients);
     if completion.is_some() {
         clients.activity().first_offsets = scene.shared.view(|view| FirstOffsets::new(goal, view, commands.count()));
     }
-    let backlog = goal.feed.as_ref().map(|feed| {
+    let backlog = goal.feed().map(|feed| {
         let feed = feed.padded(&clients.activity().padding);
-        scene.shared.view(|view| Backlog::new(&feed, view, goal.copies().is_some(), clients.is_system()))
+        scene
+            .shared
+            .view(|view| Backlog::new(&feed, goal.outputs(), view, goal.copies().is_some(), clients.is_system()))
     });
     let mut bridge = Bridge {
         picture: Picture::default(),
@@ -377,7 +379,7 @@ impl Bridge {
 
         let has_caught_up = stop == Some(Stop::CaughtUp);
         let Surroundings { scene, clients, world, .. } = &self.around;
-        if !clients.plan.goal.has_check {
+        if !clients.plan.goal.has_check_process() {
             return (has_caught_up && clients.plan.has_command).then_some(Stop::CaughtUp);
         }
         let (is_done, mut activity) = (has_caught_up || self.commands.ending().is_some(), clients.activity());
@@ -393,7 +395,7 @@ impl Bridge {
     /// `has_records`: the application has just written records, or has not finished those that it has.
     fn note_work(&self, has_records: bool) {
         let activity = &mut *self.around.clients.activity();
-        let has_requests = activity.is_feeding && self.around.clients.plan.goal.requests.is_some();
+        let has_requests = activity.is_feeding && self.around.clients.plan.goal.requests().is_some();
         let is_busy =
             has_records || has_requests || self.commands.have_load() || self.links.values().any(Link::is_writing);
         let now = Duration::from_nanos(self.around.scene.now().0);

@@ -28,7 +28,7 @@ impl Bridge {
         databases::for_each_row(&dump, |table, row| tables.add(Kind::Table, table, identifiers.find(row)));
         activity.tables = Some(tables);
 
-        let expected = clients.plan.goal.expected.as_ref().and_then(|expected| expected.as_ref().ok());
+        let expected = clients.plan.goal.destinations().and_then(|check| check.expected.as_ref()?.as_ref().ok());
         let is_complete =
             expected.zip(activity.fate(topics)).is_none_or(|(expected, fate)| expected.is_complete(&fate));
         Exit::Code(if is_complete { 0 } else { 1 })

@@ -80,7 +80,7 @@ pub(crate) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, clients: &
             traffic.faults.call_off();
             shared.mailbox(|mailbox| mailbox.ends_faults = false);
         }
-        if clients.plan.goal.feed.is_some() || clients.plan.goal.has_check || clients.is_system() {
+        if clients.plan.goal.feed().is_some() || clients.plan.goal.has_check_process() || clients.is_system() {
             let is_calm = traffic.faults.is_calm();
             shared.mailbox(|mailbox| {
                 if std::mem::replace(&mut mailbox.is_calm, is_calm) != is_calm {

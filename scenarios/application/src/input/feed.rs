@@ -10,22 +10,10 @@ use serde_json::{Value, json};
 use std::borrow::Cow;
 use std::time::Duration;
 
-/// Recordings store the names of these variants, and older recordings their positions.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Guarantee {
-    AtLeastOnce,
-    ExactlyOnce,
-    SameResult,
-}
-
-/// `--feed` or `--copies`.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
+/// The records of `--input`, `--feed` or `--copies`.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Feed {
     pub input: String,
-    /// A copy may be in any of these topics. Empty with `--feed`.
-    pub outputs: Vec<String>,
-    pub guarantee: Option<Guarantee>,
     /// The keys and values of the input.
     pub records: Vec<(Bytes, Bytes)>,
     /// The value that stands for a tombstone.
@@ -161,14 +149,6 @@ impl Feed {
         let value = &self.records[index].1;
         let is_tombstone = self.details.get(index).is_some_and(|details| details.is_tombstone);
         (!is_tombstone && Some(value) != self.null_marker.as_ref()).then_some(value)
-    }
-
-    /// All outputs as the subject of a sentence: `out (with dead)`.
-    pub(crate) fn output(&self) -> String {
-        match &self.outputs[..] {
-            [first, others @ ..] if !others.is_empty() => format!("{first} (with {})", reports::text::list(others)),
-            all => all.concat(),
-        }
     }
 
     /// The file `KAFKA_TRIAL_INPUT`: in each line a key, a tab and a value, or an object in JSON.

@@ -36,7 +36,7 @@ impl FirstOffsets {
         FirstOffsets {
             partitions,
             without_commits: goal.groups_without_commits.clone(),
-            input: goal.feed.as_ref().and_then(|feed| view.topic_id(&feed.input)),
+            input: goal.feed().and_then(|feed| view.topic_id(&feed.input)),
             instances: (0..instances).collect(),
             ..Self::default()
         }

@@ -66,11 +66,11 @@ fn fields<'a>(names: impl Iterator<Item = &'a [u8]>, value: &[u8]) -> Fields {
 impl Identifiers {
     /// Takes each field that has another value in each input. Returns `None` if there is no such field.
     pub fn of(goal: &Goal) -> Option<Self> {
-        let records = goal.feed.iter().flat_map(|feed| {
+        let records = goal.feed().into_iter().flat_map(|feed| {
             let key = |index| feed.key(index).map(|key| &key[..]).into_iter();
             feed.records.iter().enumerate().map(move |(index, (_, value))| fields(key(index), value))
         });
-        let requests = goal.requests.iter().flat_map(|requests| &requests.all).map(|request| {
+        let requests = goal.requests().into_iter().flat_map(|requests| &requests.all).map(|request| {
             fields(request.path.split(['/', '?', '&', '=']).map(str::as_bytes), request.body.as_bytes())
         });
 
@@ -124,7 +124,10 @@ mod tests {
 
     fn of(records: &[(&'static str, &'static str)]) -> Option<Identifiers> {
         let records = records.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect();
-        Identifiers::of(&Goal { feed: Some(Feed { records, ..Feed::default() }), ..Goal::default() })
+        Identifiers::of(&Goal {
+            input: Some(crate::GoalInput::Records(Feed { records, ..Feed::default() })),
+            ..Goal::default()
+        })
     }
 
     #[test]

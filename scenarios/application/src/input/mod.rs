@@ -9,13 +9,14 @@ mod json;
 pub(crate) mod last_values;
 mod producers;
 pub(crate) mod requests;
+pub(crate) mod result_check;
 pub(crate) mod scenario_defaults;
 mod shapes;
 pub(crate) mod sightings;
 pub(crate) mod writer;
 
 pub(crate) use feed::Padding;
-pub use feed::{Details, Feed, Guarantee};
+pub use feed::{Details, Feed};
 pub use identifiers::Identifiers;
 pub use json::{is_of_kcat, read_json_records};
 pub use requests::Requests;

@@ -11,8 +11,8 @@ pub(crate) const RETENTION_MS: u64 = 604_800_000;
 /// Adds the topics of `--topic`, `--feed` and `--copies`, a question, and the defaults for outside clients. A second call changes nothing.
 pub fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], goal: &Goal, max_bytes: u64) {
     let replicas = scenario.cluster.brokers.min(3);
-    let fed = goal.feed.as_ref().map(Feed::topics).unwrap_or_default();
-    let outputs = goal.feed.iter().flat_map(|feed| &feed.outputs).map(String::as_str);
+    let fed = goal.feed().map(Feed::topics).unwrap_or_default();
+    let outputs = goal.outputs().iter().map(String::as_str);
     let copied = fed.keys().copied().chain(outputs).map(|name| (name, None));
     // All get the same number, because a copier can keep the partition of a record, and a join needs that too.
     let needed = fed.values().copied().max().unwrap_or(1);
@@ -30,7 +30,7 @@ pub fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], goal: &Go
     }
 
     // Retention must not delete an old sample before the application has read it.
-    if goal.feed.as_ref().and_then(Feed::newest_timestamp).is_some() {
+    if goal.feed().and_then(Feed::newest_timestamp).is_some() {
         for topic in scenario.topics.iter_mut().filter(|topic| fed.contains_key(topic.name.as_str())) {
             topic.config.entry("retention.ms".to_owned()).or_insert("-1".into());
         }
@@ -52,7 +52,7 @@ pub fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], goal: &Go
 /// An application may give its output the timestamps of its input, as Kafka Streams does. Retention stays limited, so it still deletes
 /// output with a wrong timestamp, such as one in seconds.
 pub fn extend_retention(scenario: &mut Scenario, goal: &Goal, start_ms: i64) {
-    let Some(oldest) = goal.feed.as_ref().and_then(Feed::oldest_timestamp) else { return };
+    let Some(oldest) = goal.feed().and_then(Feed::oldest_timestamp) else { return };
     if oldest >= start_ms {
         return;
     }

@@ -4,7 +4,7 @@ use super::Feed;
 use super::producers::{IN_FLIGHT_BYTES, POLL, producer_config, record, refusal, size};
 use super::producers::{transactional_producer, write_and_abort};
 use super::shapes::Shaper;
-use crate::{ExternalClients, MAX_TIME_LIMIT};
+use crate::{ExternalClients, MAX_TIME_LIMIT, ResultCheck};
 use broker_client::{Admin, Producer, ProducerConfig, Record};
 use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, TopicIdPartition};
@@ -24,17 +24,21 @@ pub(crate) async fn fill<'a>(setup: &'a Setup, clients: &'a ExternalClients) -> 
     // From now on, acknowledged records count for predicates.
     setup.scene.recorder.wire(|wire| wire.take_news());
     let goal = &clients.plan.goal;
-    let may_have_other_writer = goal.copies().is_some_and(|feed| feed.records.is_empty() || clients.is_system());
-    let shows_records = goal.compares_results() || may_have_other_writer;
+    let shows_records = match goal.check {
+        // Only the wire shows the records that another writer adds to the input.
+        Some(ResultCheck::Copies(_)) => goal.feed().is_some_and(|feed| feed.records.is_empty()) || clients.is_system(),
+        Some(ResultCheck::SameResult(_)) => true,
+        Some(ResultCheck::Destinations(_)) | None => false,
+    };
     setup.scene.recorder.wire(|wire| wire.texts = shows_records.then(Default::default));
     if let Some(identifiers) = clients.identifiers.clone() {
         setup.scene.recorder.wire(|wire| wire.search_records(move |bytes| identifiers.find(bytes)));
     }
-    if let Some(requests) = &goal.requests {
+    if let Some(requests) = goal.requests() {
         clients.activity().accepted = vec![false; requests.all.len()];
         clients.activity().is_feeding = true;
     }
-    let Some(feed) = &clients.plan.goal.feed else { return Ok(Box::pin(async {})) };
+    let Some(feed) = clients.plan.goal.feed() else { return Ok(Box::pin(async {})) };
     // A run in which the cluster refuses a record has no verdict.
     clients.activity().accepted = vec![true; feed.records.len()];
     let client = setup.scene.client(setup.admin.clone(), "input");

@@ -91,7 +91,7 @@ pub fn serve(
     let _guards: Vec<Guard> = temporary.map(Guard::of_path).collect();
     let (authenticator, files) = runtime.block_on(authentication::open(service.tls, &service.users, private.path()))?;
     if service.check.is_some() {
-        let input = service.goal.feed.as_ref().map(Feed::as_file).unwrap_or_default();
+        let input = service.goal.feed().map(Feed::as_file).unwrap_or_default();
         std::fs::write(private.path().join(process::INPUT), input)
             .map_err(|error| format!("no file for the check's input: {error}"))?;
     }

@@ -68,7 +68,7 @@ impl Owner for InstanceOwner {
         keep_end(&mut activity.check_output, bytes, MAX_CHECK_OUTPUT);
 
         // The rows of the user's tables stay out of the logs.
-        let is_dump = self.clients.plan.goal.follows_input;
+        let is_dump = self.clients.plan.goal.destinations().is_some();
         if is_dump && activity.dump.len() as u64 <= self.clients.plan.max_bytes {
             activity.dump.extend_from_slice(bytes);
         }

@@ -12,7 +12,7 @@ pub mod run;
 pub use crate::stored::command_options::{COMMAND_OPTIONS, CommandOptions, ContainerFlags};
 pub use application::Application;
 
-use super::{Feed, Order, Output};
+use super::{GoalInput, Order, Output};
 use crate::connection::authentication::{Authenticator, MAX_CONNECTIONS};
 use crate::connection::link::Surroundings;
 use broker_env::Connection;
@@ -246,10 +246,10 @@ impl Guests {
                 self.instances[index].host,
                 self.instances[..index].iter().map(|other| (other.host, other.root.is_some())),
             );
-            let goal = &around.clients.plan.goal;
-            let input = match &goal.requests {
-                Some(requests) => requests.as_file(&around.clients.activity().accepted),
-                None => goal.feed.as_ref().map(Feed::as_file).unwrap_or_default(),
+            let input = match &around.clients.plan.goal.input {
+                Some(GoalInput::Requests(requests)) => requests.as_file(&around.clients.activity().accepted),
+                Some(GoalInput::Records(feed)) => feed.as_file(),
+                None => Vec::new(),
             };
             environment::set_input(&mut self.instances[index].program, input);
         }

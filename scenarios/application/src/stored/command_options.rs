@@ -131,7 +131,7 @@ impl CommandOptions {
         Some(CommandOptions {
             instances,
             topics,
-            goal,
+            goal: goal.try_into().ok()?,
             restarts,
             time_limit,
             max_bytes,

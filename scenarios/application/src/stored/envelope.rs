@@ -8,7 +8,7 @@
 //! the place of each secret.
 
 use crate::input::last_values::Reference;
-use crate::{Details, Goal};
+use crate::{Details, Goal, ResultCheck};
 use bytes::Bytes;
 use scenarios_program::secrets;
 use serde::de::DeserializeOwned;
@@ -75,8 +75,8 @@ pub(super) struct GoalData {
 impl GoalData {
     /// Takes the data out of a goal, which keeps only its settings.
     pub(super) fn take(goal: &mut Goal) -> Self {
-        let mut data = GoalData { reference: goal.reference.take(), ..GoalData::default() };
-        if let Some(feed) = &mut goal.feed {
+        let mut data = GoalData { reference: reference_of(goal).and_then(Option::take), ..GoalData::default() };
+        if let Some(feed) = goal.feed_mut() {
             data.records = std::mem::take(&mut feed.records);
             data.details = std::mem::take(&mut feed.details);
         }
@@ -85,8 +85,10 @@ impl GoalData {
 
     /// Puts the data back into the goal of a header.
     pub(super) fn restore(self, mut goal: Goal) -> Goal {
-        goal.reference = self.reference;
-        if let Some(feed) = &mut goal.feed {
+        if let Some(reference) = reference_of(&mut goal) {
+            *reference = self.reference;
+        }
+        if let Some(feed) = goal.feed_mut() {
             feed.records = self.records;
             feed.details = self.details;
         }
@@ -94,19 +96,26 @@ impl GoalData {
     }
 }
 
+fn reference_of(goal: &mut Goal) -> Option<&mut Option<Reference>> {
+    match goal.check.as_mut()? {
+        ResultCheck::SameResult(check) => Some(&mut check.reference),
+        ResultCheck::Copies(_) | ResultCheck::Destinations(_) => None,
+    }
+}
+
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
     use crate::input::last_values::Last;
-    use crate::{Feed, Guarantee};
+    use crate::stored::goal::StoredGoal;
+    use crate::{Feed, GoalInput, SameResult};
     use std::time::Duration;
 
-    /// A goal in which no field of the positional formats has its default.
+    /// A goal in which no field has its default.
     pub(crate) fn full_goal() -> Goal {
         let feed = Feed {
             input: "in\nput".to_owned(),
-            outputs: vec!["out".to_owned()],
-            guarantee: Some(Guarantee::SameResult),
+
             records: vec![("key".into(), "a \"secret\"".into())],
             null_marker: Some("null".into()),
             has_aborted: true,
@@ -116,26 +125,26 @@ pub(super) mod tests {
             is_json: true,
         };
         let last = Last { key: "key".to_owned(), value: (u64::MAX, "value".to_owned()) };
+        let reference = Some(Ok([(("out".to_owned(), 1), last)].into()));
         Goal {
-            feed: Some(feed),
+            input: Some(GoalInput::Records(feed)),
+            check: Some(ResultCheck::SameResult(SameResult { outputs: vec!["out".to_owned()], reference })),
             quiet_time: Some(Duration::from_secs(3)),
-            has_check: true,
-            reference: Some(Ok([(("out".to_owned(), 1), last)].into())),
+            has_user_check: true,
             late_start: Duration::from_secs(4),
             groups_without_commits: vec!["group".to_owned()],
-            changes_values: true,
-            ..Goal::default()
         }
     }
 
     /// The fields of a goal in the order of the last positional formats.
     pub(crate) fn positional(goal: &Goal) -> impl Serialize {
-        let feed = goal.feed.as_ref().map(|feed| {
-            let first = (&feed.input, &feed.outputs, feed.guarantee, &feed.records, &feed.null_marker);
-            (first, feed.has_aborted, feed.interval, feed.burst, &feed.details, feed.is_json)
+        let goal = StoredGoal::from(goal.clone());
+        let feed = goal.feed.map(|feed| {
+            let first = (feed.input, feed.outputs, feed.guarantee, feed.records, feed.null_marker);
+            (first, feed.has_aborted, feed.interval, feed.burst, feed.details, feed.is_json)
         });
-        let first = (feed, goal.quiet_time, goal.has_check, &goal.reference, goal.late_start);
-        (first, &goal.groups_without_commits, goal.changes_values)
+        let first = (feed, goal.quiet_time, goal.has_check, goal.reference, goal.late_start);
+        (first, goal.groups_without_commits, goal.changes_values)
     }
 
     /// A file of a version that stores its fields by position.

@@ -2,5 +2,6 @@
 
 pub(crate) mod command_options;
 mod envelope;
+pub(crate) mod goal;
 mod old_formats;
 pub(crate) mod recording;

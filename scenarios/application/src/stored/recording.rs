@@ -74,7 +74,7 @@ impl Recording {
             let extras = if version == 1 { Some(Default::default()) } else { postcard::from_bytes(rest).ok()? };
             (old_formats::goal(Option::zip(copies, extras)), inputs, last_tick)
         };
-        let plan = ClientSetup { ports, wall_ms, has_command, restarts, max_bytes, goal };
+        let plan = ClientSetup { ports, wall_ms, has_command, restarts, max_bytes, goal: goal.try_into().ok()? };
         Some(Recording { plan, inputs, last_tick })
     }
 }
@@ -111,7 +111,8 @@ mod tests {
     fn a_missing_setting_gets_its_default() {
         let header = json!({ "ports": [9092], "goal": { "feed": { "input": "in" } } });
         let bytes = FORMAT.seal(&header, &(GoalData::default(), recording().inputs, 5_u64));
-        let goal = Goal { feed: Some(crate::Feed { input: "in".to_owned(), ..Default::default() }), ..Goal::default() };
+        let feed = crate::Feed { input: "in".to_owned(), ..Default::default() };
+        let goal = Goal { input: Some(crate::GoalInput::Records(feed)), ..Goal::default() };
         let plan = ClientSetup { ports: vec![9092], goal, ..ClientSetup::default() };
         assert_eq!(Recording::decode(&bytes), Ok(Recording { plan, ..recording() }));
     }

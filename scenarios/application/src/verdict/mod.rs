@@ -3,10 +3,11 @@
 mod copies;
 pub mod databases;
 mod diagnosis;
+mod fault_free_runs;
 pub(crate) mod finished;
 mod requirements;
-pub mod results;
-pub mod same_result;
+mod results;
+mod same_result;
 mod summary;
 pub(crate) mod user_check;
 

@@ -1,6 +1,6 @@
 //! What a run must establish about an application. The options of the command decide this list before the run starts.
 
-use crate::{Goal, Guarantee, Judged};
+use crate::{Goal, Guarantee, Judged, ResultCheck};
 use checker::RequirementKind::Application;
 use checker::{CheckOutcome, Requirement, Requirements};
 
@@ -9,26 +9,38 @@ pub(crate) const RESULTS_COMPLETE: &str = "results-complete";
 pub(crate) const RESULTS_ONCE: &str = "results-once";
 pub(crate) const SAME_RESULT: &str = "same-result";
 
+impl ResultCheck {
+    /// The requirements that the check declares. `has_aborted`: the input begins with aborted records.
+    fn requirements(&self, has_aborted: bool) -> Vec<&'static str> {
+        match self {
+            ResultCheck::Copies(copies) => {
+                let mut names = vec![COPIES_COMPLETE];
+                names.extend((copies.guarantee == Guarantee::ExactlyOnce).then_some("copies-once"));
+                names.extend(has_aborted.then_some("copies-committed"));
+                names
+            }
+            ResultCheck::Destinations(check) => match check.expected {
+                Some(Ok(_)) => vec![RESULTS_COMPLETE],
+                // A fault-free run has nothing to compare with. After an error, the verdict reports an unchecked result.
+                None | Some(Err(_)) => Vec::new(),
+            },
+            ResultCheck::SameResult(check) => Vec::from_iter(check.reference.as_ref().map(|_| SAME_RESULT)),
+        }
+    }
+}
+
 impl Goal {
     /// The checks that the user has asked for.
     fn checks(&self, has_command: bool) -> impl Iterator<Item = &'static str> {
-        let copies = self.copies();
-        let checks = [
-            ("command", has_command),
-            (COPIES_COMPLETE, copies.is_some()),
-            ("copies-once", copies.is_some_and(|feed| feed.guarantee == Some(Guarantee::ExactlyOnce))),
-            ("copies-committed", copies.is_some_and(|feed| feed.has_aborted)),
-            // The runs that find the reference have nothing to compare with.
-            (SAME_RESULT, self.compares_results() && self.reference.is_some()),
-            (RESULTS_COMPLETE, matches!(self.expected, Some(Ok(_)))),
-            (reports::OWN_CHECK, self.has_own_check()),
-        ];
-        checks.into_iter().filter(|(_, is_asked)| *is_asked).map(|(name, _)| name)
+        let has_aborted = self.feed().is_some_and(|feed| feed.has_aborted);
+        let of_result = self.check.iter().flat_map(move |check| check.requirements(has_aborted));
+        let of_user = self.has_user_check.then_some(reports::OWN_CHECK);
+        has_command.then_some("command").into_iter().chain(of_result).chain(of_user)
     }
 
     /// Whether any check looks at what the application has produced.
     pub(crate) fn judges_result(&self) -> bool {
-        self.checks(false).next().is_some() || self.compares_results() || self.follows_input
+        self.check.is_some() || self.has_user_check
     }
 
     /// Gives each check that the user has asked for its status. A check without a result is not checked, for the reason `unfinished`.
@@ -57,7 +69,7 @@ mod tests {
     fn exit_code(checks: Vec<CheckResult>, known_gap: Option<&str>) -> u8 {
         let requirements = known_gap.map(|why| Application.missing(reports::OWN_CHECK, why)).into_iter().collect();
         let mut judged = Judged { checks, requirements, ..Judged::default() };
-        Goal { has_check: true, ..Goal::default() }.settle(false, "it never ran", &mut judged);
+        Goal { has_user_check: true, ..Goal::default() }.settle(false, "it never ran", &mut judged);
         judged.requirements.exit_code()
     }
 

@@ -1,9 +1,8 @@
 //! `--expect same-result`: each key must end with the value that it has without faults.
 
 use super::requirements::SAME_RESULT;
-pub(crate) use crate::input::last_values::Last;
-pub use crate::input::last_values::{Reference, Results};
-use crate::{Feed, Finished, Judged, Seen};
+use crate::input::last_values::{Last, Reference, Results};
+use crate::{Feed, Finished, Judged, SameResult, Seen};
 use broker_types::lean::{LeanMap, LeanSet};
 use checker::{CheckResult, Isolation, OpKind, RequirementKind, Verdict};
 use reports::text::counted;
@@ -11,8 +10,21 @@ use reports::text::counted;
 /// The most keys in the evidence.
 const SHOWN: usize = 5;
 
+impl SameResult {
+    /// Adds the check, unless this run is one without faults, and returns the result. `doubt`: why the application may
+    /// not be at fault.
+    pub(super) fn judge(&self, feed: &Feed, seen: &Seen<'_>, doubt: Option<&str>, out: &mut Judged) -> Results {
+        let (results, keyless) = results(feed, &self.outputs, seen);
+        if let Some(reference) = &self.reference {
+            compare(&results, reference, doubt, out);
+        }
+        out.lines.extend((keyless > 0).then(|| format!("Not compared: {} without a key.", counted(keyless, "record"))));
+        results
+    }
+}
+
 /// Compares two runs without faults.
-pub fn reference([first, second]: [Finished; 2]) -> Reference {
+pub(super) fn reference([first, second]: [Finished; 2]) -> Reference {
     if let Some(report) =
         [&first.report, &second.report].into_iter().find(|report| report.verdict_as_simulated() != Verdict::Pass)
     {
@@ -44,9 +56,9 @@ fn differences(one: &Results, other: &Results) -> Vec<[String; 3]> {
 }
 
 /// What a consumer with read_committed finds in the end. Also returns the number of records without a key.
-pub(crate) fn results(feed: &Feed, seen: &Seen<'_>) -> (Results, u64) {
+fn results(feed: &Feed, outputs: &[String], seen: &Seen<'_>) -> (Results, u64) {
     // Kafka Streams has topics of its own, whose content depends on timing.
-    let is_output = |name: &&String| match &feed.outputs[..] {
+    let is_output = |name: &&String| match outputs {
         [] => **name != feed.input && !name.ends_with("-repartition") && !name.ends_with("-changelog"),
         outputs => outputs.contains(name),
     };
@@ -83,7 +95,7 @@ pub(crate) fn results(feed: &Feed, seen: &Seen<'_>) -> (Results, u64) {
 }
 
 /// `doubt`: why the application may not be at fault.
-pub(crate) fn judge(results: &Results, reference: &Reference, doubt: Option<&str>, out: &mut Judged) {
+fn compare(results: &Results, reference: &Reference, doubt: Option<&str>, out: &mut Judged) {
     let expected = match reference {
         Ok(expected) => expected,
         Err(why) => {

@@ -3,9 +3,9 @@
 use super::copies::{Due, Shortfall};
 use super::databases::has_readable_tables;
 use super::requirements::{COPIES_COMPLETE, RESULTS_COMPLETE};
-use super::{RESULT, results, same_result, user_check};
+use super::{RESULT, results, user_check};
 use crate::input::sightings::Fate;
-use crate::{Activity, Ending, Judged, Seen};
+use crate::{Activity, Destinations, Ending, Judged, ResultCheck, Seen};
 use crate::{ExternalClients, Stop};
 use checker::RequirementKind::Application;
 use checker::{CheckResult, Reason, Requirement};
@@ -53,7 +53,9 @@ impl ExternalClients {
         let has_input = goal.has_input() || self.is_system();
         let has_assertions = judged.checks.iter().any(|check| check.id == "assertions");
         let advice = match () {
-            () if let Some(Err(why)) = &goal.expected => Some(format!("{NOT_CHECKED} or --copies, because {why}")),
+            () if let Some(Destinations { expected: Some(Err(why)), .. }) = goal.destinations() => {
+                Some(format!("{NOT_CHECKED} or --copies, because {why}"))
+            }
             () if goal.judges_result() => None,
             () if has_input => Some(NOT_CHECKED.to_owned()),
             () if self.plan.has_command && !has_assertions => {
@@ -93,10 +95,10 @@ impl ExternalClients {
         };
         let (is_readable, due_copies) =
             (seen.ctx.incomplete.is_none(), if notices.own_gaps().is_some() { Due::None } else { due });
-        let short = goal
-            .copies()
-            .filter(|_| is_readable)
-            .and_then(|copies| copies.judge((seen, &activity), (due_copies, doubt, self.plan.wall_ms), &mut judged));
+        let copies = if is_readable { goal.copies().zip(goal.feed()) } else { None };
+        let short = copies.and_then(|(copies, feed)| {
+            copies.judge(feed, (seen, &activity), (due_copies, doubt, self.plan.wall_ms), &mut judged)
+        });
         if let (Some(short), Ending::Stopped(why), true) =
             (&short, ending, self.plan.has_command && notices.failure.is_none() && activity.last_start.is_none())
         {
@@ -120,8 +122,8 @@ impl ExternalClients {
             problem.zip(notices.own_gaps()).map(|(what, why)| format!("{what}, and the simulation may be why: {why}"));
         if self.plan.has_command {
             let has_read_nothing = goal.copies().is_none() && !activity.backlog.has_begun() && !ending.is_failure();
-            let unread = if has_read_nothing { goal.feed.as_ref() } else { None };
-            let hint = short.and_then(|short| short.hint).or_else(|| unread?.hint(seen, &activity));
+            let unread = if has_read_nothing { goal.feed() } else { None };
+            let hint = short.and_then(|short| short.hint).or_else(|| unread?.hint(goal.outputs(), seen, &activity));
             self.judge_command(
                 &activity,
                 (failed.filter(|_| unjudged.is_none()), hint),
@@ -136,18 +138,21 @@ impl ExternalClients {
             judged.requirements.add(Application.missing(COPIES_COMPLETE, &reason));
         }
 
-        if let Some(feed) = goal.feed.as_ref().filter(|_| goal.compares_results() && due != Due::None && is_readable) {
-            let (results, keyless) = same_result::results(feed, seen);
-            goal.reference.iter().for_each(|reference| same_result::judge(&results, reference, doubt, &mut judged));
-            judged
-                .lines
-                .extend((keyless > 0).then(|| format!("Not compared: {} without a key.", counted(keyless, "record"))));
-            activity.results = results;
+        if due != Due::None && is_readable {
+            match &goal.check {
+                // The copies are judged above, because they explain a failure of the command.
+                Some(ResultCheck::Copies(_)) | None => {}
+                Some(ResultCheck::Destinations(check)) => {
+                    activity.fate = Some(self.follow_input(check, seen, &activity, doubt, &mut judged));
+                }
+                Some(ResultCheck::SameResult(check)) => {
+                    if let Some(feed) = goal.feed() {
+                        activity.results = check.judge(feed, seen, doubt, &mut judged);
+                    }
+                }
+            }
         }
-        if goal.follows_input && due != Due::None && is_readable {
-            activity.fate = Some(self.follow_input(seen, &activity, doubt, &mut judged));
-        }
-        if goal.has_own_check() {
+        if goal.has_user_check {
             // The user's check decides what the number of copies cannot.
             judged.requirements = judged.requirements.into_iter().filter(|listed| listed.name != RESULT).collect();
             user_check::judge(&activity, doubt, &mut judged);
@@ -163,6 +168,7 @@ impl ExternalClients {
     /// Judges what became of the input, if it is known where that has to arrive.
     fn follow_input(
         &self,
+        check: &Destinations,
         seen: &Seen<'_>,
         activity: &Activity,
         doubt: Option<&str>,
@@ -170,7 +176,7 @@ impl ExternalClients {
     ) -> Result<Fate, String> {
         let goal = &self.plan.goal;
         let fate = results::observe(goal, seen, activity, self.plan.wall_ms);
-        let Some(Ok(expected)) = &goal.expected else { return fate };
+        let Some(Ok(expected)) = &check.expected else { return fate };
         let Some(identifiers) = &self.identifiers else { return fate };
         judged.requirements.extend(self.unread_servers(activity));
         match (&fate, activity.processes.notices.own_gaps()) {
@@ -179,7 +185,7 @@ impl ExternalClients {
                 let why = format!("results are missing, and the simulation may be why: {gap}");
                 judged.requirements.add(Application.missing(RESULTS_COMPLETE, &why));
             }
-            (Ok(fate), _) => results::judge((expected, goal.guarantee), (fate, identifiers), doubt, judged),
+            (Ok(fate), _) => results::judge((expected, check.guarantee), (fate, identifiers), doubt, judged),
         }
         fate
     }
@@ -264,7 +270,10 @@ impl ExternalClients {
             Ending::Stopped(Stop::Asked) if has_command && (goal.has_input() || self.is_system()) => {
                 "the run was ended before the command had caught up".to_owned()
             }
-            _ if activity.clients.is_empty() && !activity.has_workloads && !(self.is_system() && goal.has_check) => {
+            _ if activity.clients.is_empty()
+                && !activity.has_workloads
+                && !(self.is_system() && goal.has_check_process()) =>
+            {
                 let cause = notices.cause().map(|cause| format!("; {cause}")).unwrap_or_default();
                 format!("no external client sent a request{cause}")
             }

@@ -46,8 +46,9 @@ pub(crate) struct Check {
 
 impl Check {
     pub(crate) fn new(index: usize, goal: &Goal) -> Self {
-        let delay = if goal.follows_input && goal.expected.is_none() { LATE_RESULTS } else { Duration::ZERO };
-        Check { index, state: if goal.has_check { State::Waiting } else { State::Over }, tries: 0, delay }
+        let is_fault_free_run = goal.destinations().is_some_and(|check| check.expected.is_none());
+        let delay = if is_fault_free_run { LATE_RESULTS } else { Duration::ZERO };
+        Check { index, state: if goal.has_check_process() { State::Waiting } else { State::Over }, tries: 0, delay }
     }
 
     pub(crate) fn is_running(&self) -> bool {

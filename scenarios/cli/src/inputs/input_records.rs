@@ -3,8 +3,8 @@
 use crate::arguments::{ApplicationArgs, Expectation, InputFormat};
 use bytes::Bytes;
 use scenarios_application::{
-    Details, Feed, Goal, Guarantee, MAX_RECORDS, MAX_TIME_LIMIT, generated_records, is_of_kcat, read_json_records,
-    read_records,
+    Copies, Details, Feed, Goal, GoalInput, Guarantee, MAX_RECORDS, MAX_TIME_LIMIT, ResultCheck, SameResult,
+    generated_records, is_of_kcat, read_json_records, read_records,
 };
 use scenarios_file::Scenario;
 use scenarios_program::{Error, Result};
@@ -51,22 +51,22 @@ fn is_json(args: &ApplicationArgs) -> bool {
 }
 
 /// `is_system`: the application has services.
-pub(crate) fn goal(args: &ApplicationArgs, has_check: bool, is_system: bool) -> Result<Goal> {
+pub(crate) fn goal(args: &ApplicationArgs, has_user_check: bool, is_system: bool) -> Result<Goal> {
     let goal = Goal {
-        feed: feed(args)?,
+        check: requested_check(args)?,
+        input: feed(args)?.map(GoalInput::Records),
+        has_user_check,
         quiet_time: args.quiet_time,
-        has_check,
         groups_without_commits: args.never_commits.clone(),
-        changes_values: args.changes_values,
         ..Goal::default()
     };
-    if args.input.is_some() && goal.feed.is_none() {
+    if args.input.is_some() && goal.feed().is_none() {
         return Err(Error::usage("in real time, --input needs --copies or --feed, and cannot be HTTP requests"));
     }
-    if goal.quiet_time.is_some() && goal.feed.is_none() && !is_system {
+    if goal.quiet_time.is_some() && goal.feed().is_none() && !is_system {
         return Err(Error::usage("--quiet-time needs --copies, --feed or --system"));
     }
-    if !goal.groups_without_commits.is_empty() && goal.feed.is_none() && !is_system {
+    if !goal.groups_without_commits.is_empty() && goal.feed().is_none() && !is_system {
         return Err(Error::usage("--never-commits needs --copies, --feed or --system"));
     }
     if goal.feeding_time() >= MAX_TIME_LIMIT {
@@ -75,24 +75,37 @@ pub(crate) fn goal(args: &ApplicationArgs, has_check: bool, is_system: bool) -> 
     Ok(goal)
 }
 
+/// The topics after the colon of `--copies`.
+fn outputs(args: &ApplicationArgs) -> Vec<String> {
+    args.copies.iter().flat_map(|(_, outputs)| outputs.split(',')).map(str::to_owned).collect()
+}
+
+/// The check that `--copies` or `--expect` asks for.
+fn requested_check(args: &ApplicationArgs) -> Result<Option<ResultCheck>> {
+    if args.copies.is_none() && args.feed.is_empty() {
+        return Ok(None);
+    }
+    let outputs = outputs(args);
+    let guarantee = match args.expectation() {
+        None => return Ok(None),
+        Some(Expectation::SameResult) => {
+            return Ok(Some(ResultCheck::SameResult(SameResult { outputs, reference: None })));
+        }
+        Some(Expectation::AtLeastOnce) => Guarantee::AtLeastOnce,
+        Some(Expectation::ExactlyOnce) => Guarantee::ExactlyOnce,
+    };
+    if outputs.is_empty() {
+        return Err(Error::usage("this --expect needs --copies; with --feed, use --check or `--expect same-result`"));
+    }
+    Ok(Some(ResultCheck::Copies(Copies { outputs, guarantee, changes_values: args.changes_values })))
+}
+
 fn feed(args: &ApplicationArgs) -> Result<Option<Feed>> {
-    let (sources, outputs) = match args.copies.clone() {
-        Some((input, outputs)) => (vec![(input, None)], outputs.split(',').map(str::to_owned).collect()),
-        None => (args.feed.clone(), Vec::new()),
+    let sources = match args.copies.clone() {
+        Some((input, _)) => vec![(input, None)],
+        None => args.feed.clone(),
     };
     let Some((input, _)) = sources.first().cloned() else { return Ok(None) };
-    let guarantee = match args.expectation() {
-        None => None,
-        Some(Expectation::SameResult) => Some(Guarantee::SameResult),
-        Some(_) if outputs.is_empty() => {
-            return Err(Error::usage(
-                "this --expect needs --copies; with --feed, use --check or `--expect same-result`",
-            ));
-        }
-        Some(Expectation::AtLeastOnce) => Some(Guarantee::AtLeastOnce),
-        Some(Expectation::ExactlyOnce) => Some(Guarantee::ExactlyOnce),
-    };
-
     if args.input.is_some() && args.records.is_some() {
         return Err(Error::usage("--records cannot be used with a file of records; remove --input or --records"));
     }
@@ -109,7 +122,7 @@ fn feed(args: &ApplicationArgs) -> Result<Option<Feed>> {
         let mut records = match file.as_ref().or(args.input.as_ref()) {
             None => plain(generated_records(args.records.unwrap_or(DEFAULT_RECORDS) as usize)),
             Some(path) => read_input(path, args)
-                .and_then(|records| route(records, topic, &outputs))
+                .and_then(|records| route(records, topic, &outputs(args)))
                 .map_err(|why| Error::invalid_file(path, why))?,
         };
         if *topic != input {
@@ -128,11 +141,9 @@ fn feed(args: &ApplicationArgs) -> Result<Option<Feed>> {
     let has_free_key = !records.is_empty() && records.iter().all(|(key, _)| key != Feed::ABORTED);
     Ok(Some(Feed {
         input,
-        outputs,
-        guarantee,
         records,
         details,
-        has_aborted: guarantee == Some(Guarantee::ExactlyOnce) && has_free_key,
+        has_aborted: args.expectation() == Some(Expectation::ExactlyOnce) && has_free_key,
         null_marker: args.null_marker.clone().map(Into::into),
         interval: args.rate.map(|rate| rate.interval()),
         burst: args.burst,

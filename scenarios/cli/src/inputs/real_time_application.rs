@@ -120,7 +120,7 @@ pub(crate) fn replace_workloads(scenario: &mut Scenario, named: Option<&str>, ke
 }
 
 pub(crate) fn check_topics(scenario: &Scenario, goal: &Goal) -> Result<()> {
-    goal.feed.iter().try_for_each(|feed| check_partitions(scenario, feed))?;
+    goal.feed().into_iter().try_for_each(|feed| check_partitions(scenario, feed))?;
 
     // The grammar knows which names and sizes are valid.
     let errors =

@@ -8,7 +8,7 @@ use crate::arguments::{ApplicationArgs, Common, Expectation, ProgramArgs, Simula
 use broker_security::{TestListener, TestUser};
 use scenarios_application::simulated::{Application, CommandOptions, ContainerFlags};
 use scenarios_application::verdict::databases::table_dump;
-use scenarios_application::{Goal, Guarantee, Identifiers, Requests};
+use scenarios_application::{Destinations, Goal, GoalInput, Guarantee, Identifiers, Requests, ResultCheck};
 use scenarios_file::{Action, ClientKind, Loaded, Scenario};
 use scenarios_host::machine::Machine;
 use scenarios_host::machine::bundle::Bundle;
@@ -72,9 +72,11 @@ fn goal_of(args: &ApplicationArgs, requests: Option<Requests>, is_system: bool) 
     of_records.expect = None;
     of_records.input.take_if(|_path| requests.is_some());
     let mut goal = goal(&of_records, false, is_system || requests.is_some())?;
-    goal.requests = requests;
-    goal.guarantee = if args.has_input() { guarantee } else { None };
-    goal.follows_input = Identifiers::of(&goal).is_some();
+    goal.input = requests.map(GoalInput::Requests).or(goal.input);
+    let guarantee = if args.has_input() { guarantee } else { None };
+    if guarantee.is_some() || Identifiers::of(&goal).is_some() {
+        goal.check = Some(ResultCheck::Destinations(Destinations { guarantee, expected: None }));
+    }
     if goal.feeding_time() >= scenarios_application::MAX_TIME_LIMIT {
         return Err(Error::usage(super::input_records::TOO_SLOW));
     }
@@ -83,18 +85,17 @@ fn goal_of(args: &ApplicationArgs, requests: Option<Requests>, is_system: bool) 
 
 /// Gives the application the check that dumps its tables, unless it has a check of its own.
 fn add_default_check(members: &mut Vec<Member>, goal: &mut Goal) -> Result<()> {
-    let has_own = members.last().is_some_and(|last| last.role == Role::Check);
-    goal.requests.iter().try_for_each(|requests| requests.check_hosts(members)).map_err(Error::Usage)?;
-    match (has_own, goal.follows_input) {
-        (true, _) if goal.guarantee.is_some() => {
-            return Err(Error::usage("beside a check of your own, this --expect needs --copies"));
-        }
-        (true, _) => goal.follows_input = false,
-        (false, true) => members.push(table_dump(members)),
-        (false, false) if goal.requests.is_some() || goal.guarantee.is_some() => {
-            return Err(Error::usage(NO_IDENTIFIER));
-        }
-        (false, false) => {}
+    goal.has_user_check = members.last().is_some_and(|last| last.role == Role::Check);
+    goal.requests().map_or(Ok(()), |requests| requests.check_hosts(members)).map_err(Error::Usage)?;
+    match &goal.check {
+        Some(ResultCheck::Destinations(check)) => match (goal.has_user_check, check.guarantee) {
+            (true, Some(_)) => return Err(Error::usage("beside a check of your own, this --expect needs --copies")),
+            (true, None) => goal.check = None,
+            (false, Some(_)) if Identifiers::of(goal).is_none() => return Err(Error::usage(NO_IDENTIFIER)),
+            (false, _) => members.push(table_dump(members)),
+        },
+        None if goal.requests().is_some() && !goal.has_user_check => return Err(Error::usage(NO_IDENTIFIER)),
+        Some(ResultCheck::Copies(_) | ResultCheck::SameResult(_)) | None => {}
     }
     Ok(())
 }
@@ -162,8 +163,7 @@ pub(crate) fn with_options(
         members.push(Member::of_check(line).with_brokers_of(&members));
     }
     add_default_check(&mut members, &mut options.goal)?;
-    options.goal.has_check = members.last().is_some_and(|last| last.role == Role::Check);
-    options.instances = members.len() as u32 - u32::from(options.goal.has_check);
+    options.instances = members.len() as u32 - u32::from(options.goal.has_check_process());
     (options.system, options.check) = (programs.file().cloned(), programs.check.line.clone());
     let ProgramArgs { compose: files, images, services, left_out, .. } = programs.clone();
     options.containers = ContainerFlags {

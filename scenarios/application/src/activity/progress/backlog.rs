@@ -80,10 +80,10 @@ pub(crate) struct Backlog {
 
 impl Backlog {
     /// `is_system`: another service can write into the input.
-    pub(crate) fn new(feed: &Feed, view: &View, needs_copies: bool, is_system: bool) -> Self {
+    pub(crate) fn new(feed: &Feed, outputs: &[String], view: &View, needs_copies: bool, is_system: bool) -> Self {
         let mut backlog = Backlog {
             source: if needs_copies { view.topic_id(&feed.input) } else { None },
-            outputs: feed.outputs.iter().filter_map(|name| view.topic_id(name)).collect(),
+            outputs: outputs.iter().filter_map(|name| view.topic_id(name)).collect(),
             has_own_records: !feed.records.is_empty(),
             ..Backlog::default()
         };

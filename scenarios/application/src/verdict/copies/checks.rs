@@ -1,10 +1,11 @@
 //! The checks of an application that copies records.
 
+use super::subject;
 use super::traces::{KeyTrace, SHOWN, Traces, Wanted};
 use crate::Judged;
 use crate::verdict::RESULT;
 use crate::{Activity, Seen};
-use crate::{Feed, Guarantee};
+use crate::{Copies, Feed, Guarantee};
 use checker::cite;
 use checker::{Acks, CheckResult, OpKind, Outcome, RequirementKind};
 use reports::impact::{Entry, Kind};
@@ -43,7 +44,8 @@ pub(crate) struct Shortfall {
 }
 
 struct Case<'a> {
-    copies: &'a Feed,
+    copies: &'a Copies,
+    feed: &'a Feed,
     seen: &'a Seen<'a>,
     wanted: Vec<Wanted>,
     /// The values show which record a copy belongs to.
@@ -57,24 +59,25 @@ struct Case<'a> {
     refused: Option<String>,
 }
 
-impl Feed {
+impl Copies {
     /// Adds the checks, and returns what is missing. The run began at `wall_ms`.
     pub(crate) fn judge(
         &self,
+        feed: &Feed,
         (seen, activity): (&Seen<'_>, &Activity),
         (due, doubt, wall_ms): (Due, Option<&'static str>, i64),
         out: &mut Judged,
     ) -> Option<Shortfall> {
-        let (input, output) = (&self.input, self.output());
+        let (input, output) = (&feed.input, subject(&self.outputs));
         let Traces { wanted, keys: traces, aborted, keeps_values, has_unexplained_values, may_hide_loss } =
-            self.traces(seen, activity, wall_ms);
+            feed.traces(self, seen, activity, wall_ms);
         if wanted.is_empty() {
             out.gaps.push(format!("nothing was written to {input}, so no copy was checked"));
             return None;
         }
         if has_unexplained_values {
             out.gaps.push(UNEXPLAINED_VALUES.to_owned());
-        } else if may_hide_loss && self.guarantee != Some(Guarantee::ExactlyOnce) {
+        } else if may_hide_loss && self.guarantee != Guarantee::ExactlyOnce {
             out.requirements.add(RequirementKind::Application.missing(RESULT, ONLY_COUNTED));
         }
 
@@ -83,18 +86,18 @@ impl Feed {
         let (all, missing) = (wanted.len(), without_copy().count());
         let can_come = !without_copy().all(is_past);
         let has_ended_early = activity.habits.has_tried_to_commit() && !without_copy().any(is_past);
-        let hint = if missing == all { self.hint(seen, activity) } else { None };
+        let hint = if missing == all { feed.hint(&self.outputs, seen, activity) } else { None };
 
         let refused = activity.processes.notices.cause();
-        let case = Case { copies: self, seen, wanted, keeps_values, has_ended_early, traces, doubt, refused };
+        let case = Case { copies: self, feed, seen, wanted, keeps_values, has_ended_early, traces, doubt, refused };
         case.complete(
             &|index| due == Due::All || due == Due::Committed && is_past(&case.wanted[index]),
             hint.as_deref(),
             out,
         );
         case.once(out);
-        if self.has_aborted {
-            case.committed(&aborted, self.reads_uncommitted(seen), out);
+        if feed.has_aborted {
+            case.committed(&aborted, feed.reads_uncommitted(seen), out);
         }
         let disordered = case.sum(&|trace| trace.is_out_of_order.into()) as u64;
         let sentence = format!("The copies of {} are out of order in {output}.", counted(disordered, "key"));
@@ -147,7 +150,7 @@ impl Case<'_> {
             Wanted { key: None, .. } => {
                 format!("the input has {} without a key, and the output {copies}", counted(records as u64, "record"))
             }
-            Wanted { fed: Some(index), .. } => trace.describe(&self.copies.records[index].0, self.seen.ctx),
+            Wanted { fed: Some(index), .. } => trace.describe(&self.feed.records[index].0, self.seen.ctx),
             Wanted { key: Some(key), .. } => trace.describe(self.seen.text(key).as_bytes(), self.seen.ctx),
         };
         if records > 1 && self.wanted[trace.records[0]].key.is_some() {
@@ -186,8 +189,8 @@ impl Case<'_> {
     }
 
     fn complete(&self, is_due: &dyn Fn(usize) -> bool, hint: Option<&str>, out: &mut Judged) {
-        let (Feed { input, .. }, output, mut check) =
-            (self.copies, self.copies.output(), CheckResult::new("copies-complete"));
+        let (input, output, mut check) =
+            (&self.feed.input, subject(&self.copies.outputs), CheckResult::new("copies-complete"));
         let overdue = |trace: &KeyTrace<'_>| trace.missing.iter().filter(|index| is_due(**index)).count();
         let (count, mut cases) = (self.sum(&overdue), self.traces.iter().filter(|trace| overdue(trace) > 0));
         check.opportunity((self.wanted.len() - self.sum(&|trace| trace.missing.len()) + count) as u64);
@@ -245,7 +248,7 @@ impl Case<'_> {
     }
 
     fn once(&self, out: &mut Judged) {
-        let (Feed { input, guarantee, .. }, output, count) = (self.copies, self.copies.output(), self.doubled());
+        let (input, output, count) = (&self.feed.input, subject(&self.copies.outputs), self.doubled());
         let what = format!("{output} has {} of {input} more than once", self.share(count));
         let is_of_cluster = self.traces.iter().any(KeyTrace::was_stored_twice);
         if count > 0 && !is_of_cluster {
@@ -253,7 +256,7 @@ impl Case<'_> {
                 Entry::new(Kind::WrittenTwice, Some(&self.copies.outputs[0]), count as u64, format!("Topic {what}."));
             out.entries.push(entry.because("The application sent them again.", None));
         }
-        if *guarantee == Some(Guarantee::ExactlyOnce) {
+        if self.copies.guarantee == Guarantee::ExactlyOnce {
             let mut check = CheckResult::new("copies-once");
             check.opportunity((self.wanted.len() - self.sum(&|trace| trace.missing.len())) as u64);
             let first = match (is_of_cluster, self.doubt) {
@@ -277,7 +280,7 @@ impl Case<'_> {
 
     fn committed(&self, aborted: &KeyTrace<'_>, reads_uncommitted: bool, out: &mut Judged) {
         let (input, output, mut check) =
-            (&self.copies.input, self.copies.output(), CheckResult::new("copies-committed"));
+            (&self.feed.input, subject(&self.copies.outputs), CheckResult::new("copies-committed"));
         let how = "It fetched with read_uncommitted; set isolation.level=read_committed";
         check.opportunity(1);
         if !aborted.found.is_empty() {

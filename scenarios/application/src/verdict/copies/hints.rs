@@ -1,5 +1,6 @@
 //! The usual mistakes of a first try, where the requests show them.
 
+use super::subject;
 use crate::Feed;
 use crate::{Activity, Seen};
 use broker_types::lean::LeanMap;
@@ -23,8 +24,8 @@ impl Feed {
     }
 
     /// Why no copy may have arrived.
-    pub(crate) fn hint(&self, seen: &Seen<'_>, activity: &Activity) -> Option<String> {
-        let (Feed { input, outputs, .. }, output) = (self, self.output());
+    pub(crate) fn hint(&self, outputs: &[String], seen: &Seen<'_>, activity: &Activity) -> Option<String> {
+        let (input, output) = (&self.input, subject(outputs));
         let mut firsts = LeanMap::<TopicIdPartition, &Poll>::new();
         self.polls(seen).for_each(|poll| _ = firsts.entry(poll.partition).or_insert(poll));
         let is_at_end =

@@ -6,3 +6,11 @@ mod traces;
 
 pub(crate) use checks::{Due, Shortfall};
 pub(crate) use traces::committed_records;
+
+/// All output topics as the subject of a sentence: `out (with dead)`.
+fn subject(outputs: &[String]) -> String {
+    match outputs {
+        [first, others @ ..] if !others.is_empty() => format!("{first} (with {})", reports::text::list(others)),
+        all => all.concat(),
+    }
+}

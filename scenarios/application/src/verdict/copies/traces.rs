@@ -2,7 +2,7 @@
 
 use crate::activity::progress::Backlog;
 use crate::input::scenario_defaults::RETENTION_MS;
-use crate::{Activity, Feed, Seen};
+use crate::{Activity, Copies, Feed, Seen};
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{ErrorCode, Offset, TopicId, TopicIdPartition};
 use checker::cite;
@@ -168,7 +168,7 @@ pub(crate) fn committed_records(seen: &Seen<'_>, earliest_ms: i64) -> LeanMap<To
 }
 
 impl Feed {
-    pub(super) fn traces<'a>(&self, seen: &Seen<'a>, activity: &Activity, wall_ms: i64) -> Traces<'a> {
+    pub(super) fn traces<'a>(&self, check: &Copies, seen: &Seen<'a>, activity: &Activity, wall_ms: i64) -> Traces<'a> {
         // A copy may keep the timestamp of its record.
         let earliest_ms = self.oldest_timestamp().map_or(wall_ms, |oldest| oldest.min(wall_ms));
         let wanted = self.wanted(seen, &activity.backlog, earliest_ms);
@@ -177,7 +177,7 @@ impl Feed {
         // A record without a key can get any key that the input lacks.
         let owner = |key: Option<u64>| if known.contains(&key) { key } else { None };
         let is_output = |partition: TopicIdPartition| {
-            seen.ctx.topics.get(&partition.topic).is_some_and(|name| self.outputs.contains(name))
+            seen.ctx.topics.get(&partition.topic).is_some_and(|name| check.outputs.contains(name))
         };
 
         let mut by_key = Self::sent(seen, &|send, _| is_output(send.partition).then(|| owner(send.key)));
@@ -196,7 +196,7 @@ impl Feed {
             let of_records = trace.records.iter().map(|index| wanted[*index].value);
             [of_records.collect(), trace.found.values().map(|value| seen.payload(*value)?.value).collect()]
         };
-        let has_known_values = !activity.changes_values
+        let has_known_values = !check.changes_values
             && keys.iter().map(values).all(|[mut of_records, copies]| {
                 of_records.sort();
                 copies.iter().all(|copy| of_records.binary_search(copy).is_ok())

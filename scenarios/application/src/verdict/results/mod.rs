@@ -3,10 +3,9 @@
 #[cfg(test)]
 mod tests;
 
-pub use crate::input::expected::Expected;
-
 use super::copies::committed_records;
 use super::requirements::{RESULTS_COMPLETE, RESULTS_ONCE};
+use crate::input::expected::Expected;
 use crate::input::sightings::{Fate, Kind, Sightings};
 use crate::{Activity, Finished, Goal, Guarantee, Identifiers, Judged, Seen};
 use checker::RequirementKind::Application;
@@ -21,7 +20,7 @@ const SHOWN: usize = 5;
 ///
 /// # Errors
 /// Why they show no result to check.
-pub fn learn(runs: &[Finished; 2]) -> Result<Expected, String> {
+pub(super) fn learn(runs: &[Finished; 2]) -> Result<Expected, String> {
     let [first, second] = runs.each_ref().map(|run| match &run.fate {
         Some(Err(why)) => Err(why.clone()),
         Some(Ok(fate)) if run.report.verdict_as_simulated() == Verdict::Pass => Ok(fate),
@@ -37,7 +36,7 @@ impl Goal {
     /// Whether the application's records in this topic are results. Kafka Streams has topics whose content depends on
     /// timing, and a record in the input is only there for a retry.
     pub(crate) fn is_result(&self, topic: &str) -> bool {
-        let is_input = self.feed.as_ref().is_some_and(|feed| feed.topics().contains_key(topic));
+        let is_input = self.feed().is_some_and(|feed| feed.topics().contains_key(topic));
         !is_input && !topic.ends_with("-repartition") && !topic.ends_with("-changelog")
     }
 }
@@ -57,7 +56,7 @@ pub(super) fn observe(goal: &Goal, seen: &Seen<'_>, activity: &Activity, wall_ms
         return Err(format!("no request was accepted{why}"));
     }
 
-    let oldest = goal.feed.as_ref().and_then(crate::Feed::oldest_timestamp).unwrap_or(wall_ms);
+    let oldest = goal.feed().and_then(crate::Feed::oldest_timestamp).unwrap_or(wall_ms);
     let mut topics = Sightings::default();
     for (topic, records) in committed_records(seen, oldest.min(wall_ms)) {
         if let Some(name) = seen.ctx.topics.get(&topic).filter(|name| goal.is_result(name)) {

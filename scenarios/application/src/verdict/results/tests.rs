@@ -1,6 +1,6 @@
 use super::*;
 use crate::input::sightings::Kind::{Table, Topic};
-use crate::{Feed, generated_records};
+use crate::{Feed, GoalInput, generated_records};
 
 type Content<'a> = &'a [(Kind, &'a str, &'a [u32])];
 
@@ -16,7 +16,7 @@ fn fate(content: Content<'_>) -> Fate {
 fn judged(without_faults: [Content<'_>; 2], now: &Fate, guarantee: Option<Guarantee>) -> Judged {
     let expected = Expected::from_runs(without_faults.map(fate).each_ref()).unwrap();
     let feed = Feed { records: generated_records(3), ..Feed::default() };
-    let identifiers = Identifiers::of(&Goal { feed: Some(feed), ..Goal::default() }).unwrap();
+    let identifiers = Identifiers::of(&Goal { input: Some(GoalInput::Records(feed)), ..Goal::default() }).unwrap();
     let mut judged = Judged::default();
     judge((&expected, guarantee), (now, &identifiers), None, &mut judged);
     judged

@@ -54,7 +54,7 @@ impl Job {
     /// The input of `--copies`. It is the same for all jobs of a worker and can be large, so only the first job is sent with it.
     fn input(&mut self) -> Option<&mut Vec<(Bytes, Bytes)>> {
         let ClientSpec::Simulated(application) = &mut self.spec.clients else { return None };
-        Some(&mut Arc::make_mut(application).options.goal.feed.as_mut()?.records)
+        Some(&mut Arc::make_mut(application).options.goal.feed_mut()?.records)
     }
 }
 

@@ -4,7 +4,7 @@
 
 use super::Hunter;
 use reports::{Note, NoteKind};
-use scenarios_application::{Goal, Profile};
+use scenarios_application::Profile;
 use scenarios_file::{Rate, SimDuration};
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ const BURSTS: usize = 7;
 impl Hunter {
     /// A hunter for each further kind of traffic, or why there is none. `profile` is that of a backlog.
     pub(super) fn with_other_traffic(&self, profile: &Profile) -> Result<Vec<Hunter>, Note> {
-        let Some(goal @ Goal { feed: Some(feed), .. }) = self.goal() else { return Ok(Vec::new()) };
+        let Some((goal, feed)) = self.goal().and_then(|goal| Some((goal, goal.feed()?))) else { return Ok(Vec::new()) };
         let records = feed.records.len();
         if feed.interval.is_some() || records < 2 {
             return Ok(Vec::new());
@@ -32,7 +32,7 @@ impl Hunter {
         if profile.has_ended_itself {
             return unsearched("the application ends by itself");
         }
-        if goal.compares_results() {
+        if goal.needs_unchanged_input() {
             return unsearched("a result can depend on when its records arrive");
         }
 
@@ -49,7 +49,7 @@ impl Hunter {
         hunter.base.scenario.tags.push(tag.to_owned());
 
         let Some((goal, flags)) = hunter.goal_with_flags() else { return hunter };
-        if let Some(feed) = &mut goal.feed {
+        if let Some(feed) = goal.feed_mut() {
             (feed.interval, feed.burst) = (Some(rate.interval()), burst);
         }
         flags.extend(["--rate".to_owned(), rate.to_string()]);

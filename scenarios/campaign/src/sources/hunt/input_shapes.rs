@@ -3,7 +3,7 @@
 use super::Hunter;
 use broker_wire::ApiKey;
 use checker::{Isolation, OpKind};
-use scenarios_application::{Finished, Goal};
+use scenarios_application::Finished;
 use scenarios_file::{Cost, InputShape};
 
 /// Whether no client of the application would get an aborted record.
@@ -19,9 +19,9 @@ fn reads_only_committed(run: &Finished) -> bool {
 impl Hunter {
     /// The shapes that change only the offsets of the records that this application gets.
     pub(super) fn shapes(&self, without_faults: &Finished) -> Vec<InputShape> {
-        let Some(goal @ Goal { feed: Some(feed), .. }) = self.goal() else { return Vec::new() };
+        let Some((goal, feed)) = self.goal().and_then(|goal| Some((goal, goal.feed()?))) else { return Vec::new() };
         // A correct result may contain the offsets of its input.
-        if !self.may_shape_input || feed.records.is_empty() || goal.compares_results() {
+        if !self.may_shape_input || feed.records.is_empty() || goal.needs_unchanged_input() {
             return Vec::new();
         }
 
