@@ -1,10 +1,10 @@
 //! Gives the containers of a deployment their images.
 
+use crate::error::{ServiceError, SystemError};
 use crate::services::container::Container;
 use crate::services::member::Member;
 use crate::services::mount::Kind;
 use broker_types::lean::LeanMap;
-use reports::text::list;
 use scenarios_host::images::{Content, Library, Root};
 use scenarios_host::machine::Machine;
 use std::path::Path;
@@ -18,9 +18,9 @@ impl Member {
     }
 
     /// The files of its container, if it has one. `shared` are files of this machine that each guest finds.
-    pub fn root(&self, machine: &Machine, shared: &[&str]) -> Result<Option<Arc<Root>>, String> {
+    pub fn root(&self, machine: &Machine, shared: &[&str]) -> Result<Option<Arc<Root>>, ServiceError> {
         let Some(container @ Container { resolved: Some(resolved), .. }) = &self.container else { return Ok(None) };
-        let image = resolved.image.load().map_err(|error| format!("its image is no longer in the cache: {error}"))?;
+        let image = resolved.image.load().map_err(ServiceError::ImageEvicted)?;
         let base = self.folder.as_deref().unwrap_or(Path::new("/"));
         let own = container.mounts.iter().map(|mount| (mount.target.clone(), mount.content(base)));
         let shared = shared.iter().map(|path| (path.into(), Content::Bind(path.into())));
@@ -37,38 +37,34 @@ impl Member {
 ///
 /// # Errors
 /// The path or the service, with the cause and the remedy.
-pub fn resolve_images(members: &mut [Member], paths: &[String]) -> Result<(), String> {
+pub fn resolve_images(members: &mut [Member], paths: &[String]) -> Result<(), SystemError> {
     if members.iter().all(|member| member.container.is_none()) {
-        return if paths.is_empty() {
-            Ok(())
-        } else {
-            Err("--images has no use, because no service has an `image`".into())
-        };
+        return if paths.is_empty() { Ok(()) } else { Err(SystemError::UnusedImages) };
     }
-    let cache = scenarios_program::cache::folder("images")?;
-    let library = Library::open(paths, cache).map_err(|why| format!("--images {why}"))?;
+    let cache = scenarios_program::cache::folder("images").map_err(SystemError::ImageCache)?;
+    let library = Library::open(paths, cache).map_err(SystemError::ImageArchive)?;
     // The user should learn of all missing images at once.
-    let mut failures: Vec<(String, String)> = Vec::new();
+    let mut failures: Vec<(String, ServiceError)> = Vec::new();
     for member in members.iter_mut() {
         let service = member.service.clone().unwrap_or_default();
         if failures.iter().all(|(known, _)| *known != service) {
             failures.extend(resolve(member, &library).err().map(|why| (service, why)));
         }
     }
-    let Some(((service, why), others)) = failures.split_first() else { return fill_volumes(members) };
-    let others: Vec<String> = others.iter().map(|(service, _)| service.clone()).collect();
-    let more = (!others.is_empty()).then(|| format!(". These services cannot start either: {}", list(&others)));
-    Err(format!("service `{service}`: {why}{}", more.unwrap_or_default()))
+    let mut failures = failures.into_iter();
+    let Some((service, cause)) = failures.next() else { return fill_volumes(members) };
+    Err(SystemError::Image { service, cause, others: failures.map(|(service, _)| service).collect() })
 }
 
 /// An engine fills a volume from the image of the first container that has files at its mount point. All containers
 /// with that volume see those files.
-fn fill_volumes(members: &mut [Member]) -> Result<(), String> {
-    let order = crate::system_file::starting_order(members)?;
+fn fill_volumes(members: &mut [Member]) -> Result<(), SystemError> {
+    let order =
+        crate::system_file::starting_order(members).map_err(|cycle| SystemError::Order { key: "after", cycle })?;
     let mut contents = LeanMap::new();
     for container in order.iter().filter_map(|index| members[*index].container.as_ref()) {
         let Some(resolved) = &container.resolved else { continue };
-        let image = resolved.image.load().map_err(|error| error.to_string())?;
+        let image = resolved.image.load().map_err(|error| SystemError::ImageCache(error.to_string()))?;
         for mount in &container.mounts {
             let Kind::Volume { name: Some(name), content: Content::Image } = &mount.kind else { continue };
             // An empty folder still gives the volume its owner.
@@ -91,11 +87,11 @@ fn fill_volumes(members: &mut [Member]) -> Result<(), String> {
     Ok(())
 }
 
-fn resolve(member: &mut Member, library: &Library) -> Result<(), String> {
+fn resolve(member: &mut Member, library: &Library) -> Result<(), ServiceError> {
     let Some(container) = &mut member.container else { return Ok(()) };
     let (command, variables) = container.resolve(&*container.find(library)?, &member.name, &member.environment)?;
     if command.iter().chain(variables.keys()).chain(variables.values()).any(|text| text.contains('\0')) {
-        return Err("its command or a variable has a zero byte".to_owned());
+        return Err(ServiceError::ZeroByte);
     }
     (member.command, member.environment) = (command, variables.into_iter().collect());
     Ok(())

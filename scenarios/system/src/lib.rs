@@ -10,6 +10,7 @@ pub mod brokers;
 pub mod compose;
 pub mod date;
 mod deployment;
+pub mod error;
 mod images;
 pub mod log;
 pub mod processes;

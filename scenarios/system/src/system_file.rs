@@ -1,5 +1,6 @@
 //! Reads the file of `--system`. Its errors quote no line, because a line can have a password.
 
+use crate::error::{AddressError, Cycle, ServiceError, SystemError};
 use crate::services::container::Container;
 use crate::services::member::{Member, Role, in_shell};
 use crate::services::mount::{Kind, Mount};
@@ -12,8 +13,8 @@ use std::path::Path;
 use toml::{Spanned, Value};
 
 const MAX_BYTES: u64 = 1 << 20;
-const MAX_NAME: usize = 40;
-const MAX_ADDRESSES: usize = 32;
+pub(crate) const MAX_NAME: usize = 40;
+pub(crate) const MAX_ADDRESSES: usize = 32;
 /// The world has hosts with these names, or with a number after them.
 const RESERVED: [&str; 7] = ["admin", "application", "broker", "check", "clients", "controller", "localhost"];
 
@@ -65,20 +66,20 @@ pub struct System {
 
 /// # Errors
 /// What is wrong with the file.
-pub fn read_system(path: &Path) -> Result<System, String> {
+pub fn read_system(path: &Path) -> Result<System, SystemError> {
     read(path, |text| Ok((parse(text)?, ()))).map(|(system, ())| system)
 }
 
 /// Reads a system whose services are the brokers and their dependencies. `K` has the keys of `[kafka]`.
-pub(crate) fn read_brokers<K: serde::de::DeserializeOwned + Default>(path: &Path) -> Result<(System, K), String> {
+pub(crate) fn read_brokers<K: serde::de::DeserializeOwned + Default>(path: &Path) -> Result<(System, K), SystemError> {
     // The simulation has no brokers of its own then.
     let reserved = Vec::from_iter(RESERVED.into_iter().filter(|name| !["broker", "controller"].contains(name)));
     read(path, |text| parse_with(text, &reserved).map(|(system, keys)| (system, Option::unwrap_or_default(keys))))
 }
 
-fn read<T>(path: &Path, parse: impl Fn(&str) -> Result<(System, T), String>) -> Result<(System, T), String> {
+fn read<T>(path: &Path, parse: impl Fn(&str) -> Result<(System, T), SystemError>) -> Result<(System, T), SystemError> {
     let text = std::fs::File::open(path).and_then(|file| user_text::read_from(file, MAX_BYTES));
-    let text = text.map_err(|error| error.to_string())?;
+    let text = text.map_err(SystemError::Unreadable)?;
 
     // Its commands name files beside it.
     let folder = path.with_file_name(".").canonicalize().ok().filter(|_| path.is_file());
@@ -87,52 +88,54 @@ fn read<T>(path: &Path, parse: impl Fn(&str) -> Result<(System, T), String>) -> 
     Ok((system, rest))
 }
 
-fn parse(text: &str) -> Result<System, String> {
+fn parse(text: &str) -> Result<System, SystemError> {
     let (mut system, kafka) = parse_with::<Addresses>(text, &RESERVED)?;
     let addresses = kafka.map(|kafka| kafka.addresses).unwrap_or_default();
     if addresses.len() > MAX_ADDRESSES {
-        return Err(format!("`kafka.addresses` has more than {MAX_ADDRESSES} entries"));
+        return Err(SystemError::TooManyAddresses);
     }
     for (number, text) in (1..).zip(addresses) {
-        let address =
-            address(&text, &system.members).map_err(|why| format!("entry {number} of `kafka.addresses`: {why}"))?;
+        let address = address(&text, &system.members).map_err(|cause| SystemError::Address {
+            key: "kafka.addresses",
+            number,
+            cause,
+        })?;
         system.members.iter_mut().for_each(|member| member.brokers.push(address.clone()));
     }
     Ok(system)
 }
 
 /// Also returns the table `[kafka]`. No service may have a `reserved` name.
-fn parse_with<Kafka: DeserializeOwned>(text: &str, reserved: &[&str]) -> Result<(System, Option<Kafka>), String> {
+fn parse_with<Kafka: DeserializeOwned>(text: &str, reserved: &[&str]) -> Result<(System, Option<Kafka>), SystemError> {
     let file: File<Kafka> = toml::from_str(text).map_err(|error| {
         let line =
             text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
-        format!("line {line}: {}", error.message())
+        SystemError::Syntax { line, message: error.message().to_owned() }
     })?;
     let in_order: LeanMap<usize, _> =
         file.service.iter().map(|(name, service)| (name.span().start, (name.get_ref(), service))).collect();
     let services: Vec<(&String, &Service)> = in_order.into_values().collect();
     let hosts: u64 = services.iter().map(|(_, service)| u64::from(service.count())).sum();
     if !(1..=MAX_INSTANCES.into()).contains(&hosts) {
-        return Err(format!("it has {hosts} instances in tables such as [service.db]; expected 1 to {MAX_INSTANCES}"));
+        return Err(SystemError::InstanceCount(hosts));
     }
 
     let mut members = Vec::new();
     for (name, service) in &services {
         let own = check_name(name, reserved).and_then(|()| service.members(name, &services));
-        members.extend(own.map_err(|why| format!("service `{name}`: {why}"))?);
+        members.extend(own.map_err(|cause| SystemError::Service { service: (*name).clone(), cause })?);
     }
     if let Some(twice) = members
         .iter()
         .find(|one| members.iter().any(|other| other.service != one.service && other.is_called(&one.name)))
     {
-        return Err(format!("a service and an instance of another one are both called `{}`", twice.name));
+        return Err(SystemError::NameClash(twice.name.clone()));
     }
-    starting_order(&members).map_err(|circle| format!("`after` {circle}"))?;
+    starting_order(&members).map_err(|cycle| SystemError::Order { key: "after", cycle })?;
 
     if let Some(Check { command, environment }) = file.check {
-        let environment = line("command", &command)
-            .and_then(|_| variables(environment.as_ref()))
-            .map_err(|why| format!("[check]: {why}"))?;
+        let environment =
+            line("command", &command).and_then(|_| variables(environment.as_ref())).map_err(SystemError::Check)?;
         members.push(Member { environment, ..Member::of_check(&command) });
     }
 
@@ -140,12 +143,12 @@ fn parse_with<Kafka: DeserializeOwned>(text: &str, reserved: &[&str]) -> Result<
     Ok((System { members, flags }, file.kafka))
 }
 
-fn flag(key: String, value: Value) -> Result<(String, Vec<String>), String> {
+fn flag(key: String, value: Value) -> Result<(String, Vec<String>), SystemError> {
     let text = |value: Value| match value {
         Value::String(text) => Ok(text),
         Value::Datetime(date) => Ok(date.to_string()),
         Value::Integer(_) | Value::Boolean(_) => Ok(value.to_string()),
-        _ => Err(format!("[flags]: `{key}` must be a text in quotes, a whole number, or a list of them")),
+        _ => Err(SystemError::FlagValue(key.clone())),
     };
     let values = match value {
         Value::Array(values) => values.into_iter().map(text).collect::<Result<_, _>>()?,
@@ -154,26 +157,25 @@ fn flag(key: String, value: Value) -> Result<(String, Vec<String>), String> {
     Ok((key, values))
 }
 
-pub(crate) fn host_and_port(text: &str) -> Result<(String, u16), &'static str> {
-    const SHAPE: &str = "expected one host and its port, without a protocol: \"kafka:29092\"";
-    let (host, port) = text.trim().split_once(':').ok_or(SHAPE)?;
-    let (host, port) = (host.to_ascii_lowercase(), port.parse::<NonZeroU16>().or(Err(SHAPE))?.get());
+pub(crate) fn host_and_port(text: &str) -> Result<(String, u16), AddressError> {
+    let (host, port) = text.trim().split_once(':').ok_or(AddressError::Invalid)?;
+    let (host, port) = (host.to_ascii_lowercase(), port.parse::<NonZeroU16>().or(Err(AddressError::Invalid))?.get());
     if !(1..=253).contains(&host.len())
         || !host.chars().all(|char| char.is_ascii_alphanumeric() || "._-".contains(char))
     {
-        return Err(SHAPE);
+        return Err(AddressError::Invalid);
     }
     Ok((host, port))
 }
 
 /// The host and the port of a broker.
-fn address(text: &str, members: &[Member]) -> Result<(String, u16), String> {
+fn address(text: &str, members: &[Member]) -> Result<(String, u16), AddressError> {
     let (host, port) = host_and_port(text)?;
     let is_loopback = crate::processes::host_names::fixed_address(&host).is_some_and(|address| address.is_loopback());
     let has_it =
         |member: &&Member| member.name == host || member.is_called(&host) || is_loopback && member.port == Some(port);
     match members.iter().find(has_it) {
-        Some(member) => Err(format!("`{}` has that address already", member.name)),
+        Some(member) => Err(AddressError::OfService(member.name.clone())),
         None => Ok((host, port)),
     }
 }
@@ -183,17 +185,17 @@ impl Service {
         self.instances.map_or(1, NonZeroU32::get)
     }
 
-    fn members(&self, name: &String, all: &[(&String, &Service)]) -> Result<Vec<Member>, String> {
+    fn members(&self, name: &String, all: &[(&String, &Service)]) -> Result<Vec<Member>, ServiceError> {
         if let Some(unknown) = self.after.iter().find(|wanted| all.iter().all(|(name, _)| name != wanted)) {
-            let known: Vec<&str> = all.iter().map(|(name, _)| name.as_str()).collect();
-            return Err(format!("unknown service `{unknown}` in `after`; expected one of {}", known.join(", ")));
+            let known = all.iter().map(|(name, _)| (*name).clone()).collect();
+            return Err(ServiceError::UnknownDependency { service: unknown.clone(), known });
         }
         let is_unique =
             |port: &NonZeroU16| all.iter().all(|(other, service)| *other == name || service.port != Some(*port));
         let command = self.command.as_ref().map(arguments).transpose()?;
         let container = self.image.as_deref().map(Container::of_image).transpose()?;
         if command.is_none() && container.is_none() {
-            return Err("missing field `command`, or `image`".to_owned());
+            return Err(ServiceError::MissingCommand);
         }
 
         let of_hosts = all.iter().flat_map(|(name, service)| (0..service.count()).map(|_| *name));
@@ -217,15 +219,13 @@ impl Service {
     }
 }
 
-fn check_name(name: &str, reserved: &[&str]) -> Result<(), String> {
+fn check_name(name: &str, reserved: &[&str]) -> Result<(), ServiceError> {
     let is_allowed = |char: char| char.is_ascii_lowercase() || char.is_ascii_digit() || "-_".contains(char);
     if !name.starts_with(char::is_alphabetic) || !name.chars().all(is_allowed) || name.len() > MAX_NAME {
-        return Err(format!(
-            "expected a name of at most {MAX_NAME} small letters, digits, `-` and `_`, with a letter first"
-        ));
+        return Err(ServiceError::InvalidName);
     }
     match reserved.contains(&name.trim_end_matches(|char: char| char.is_ascii_digit() || char == '-')) {
-        true => Err("the simulation uses that name itself; choose another one".to_owned()),
+        true => Err(ServiceError::ReservedName),
         false => Ok(()),
     }
 }
@@ -238,34 +238,31 @@ pub(crate) fn host_name(service: &str) -> String {
 }
 
 /// A line for a shell, or a list of arguments.
-fn arguments(command: &Value) -> Result<Vec<String>, String> {
+fn arguments(command: &Value) -> Result<Vec<String>, ServiceError> {
     let word = |word: &Value| word.as_str().filter(|word| !word.contains('\0')).map(str::to_owned);
     let words = command.as_array().filter(|words| !words.is_empty()).and_then(|words| words.iter().map(word).collect());
     match command {
         Value::String(text) => line("command", text),
-        _ => words.ok_or_else(|| "`command` must be a text in quotes, or a list of them".to_owned()),
+        _ => words.ok_or(ServiceError::InvalidCommand),
     }
 }
 
-fn line(key: &str, text: &str) -> Result<Vec<String>, String> {
+fn line(key: &'static str, text: &str) -> Result<Vec<String>, ServiceError> {
     if text.trim().is_empty() || text.contains('\0') {
-        Err(format!("`{key}` is empty, or has a zero byte"))
+        Err(ServiceError::InvalidLine { key })
     } else {
         Ok(in_shell(text))
     }
 }
 
-fn variables(given: Option<&Value>) -> Result<Vec<(String, String)>, String> {
-    let table =
-        given.map(|value| value.as_table().ok_or("`environment` must be a table: { PGHOST = \"db\" }")).transpose()?;
+fn variables(given: Option<&Value>) -> Result<Vec<(String, String)>, ServiceError> {
+    let table = given.map(|value| value.as_table().ok_or(ServiceError::InvalidEnvironment)).transpose()?;
     let variable = |(name, value): (&String, &Value)| match value {
-        _ if name.is_empty() || name.contains(['=', '\0']) => Err("`environment` has an invalid name".to_owned()),
-        _ if crate::processes::environment::is_ours(name) => {
-            Err(format!("trial sets {name} itself; remove it from `environment`"))
-        }
+        _ if name.is_empty() || name.contains(['=', '\0']) => Err(ServiceError::InvalidVariableName),
+        _ if crate::processes::environment::is_ours(name) => Err(ServiceError::ReservedVariable(name.clone())),
         Value::String(text) if !text.contains('\0') => Ok((name.clone(), text.clone())),
         Value::Integer(_) | Value::Boolean(_) => Ok((name.clone(), value.to_string())),
-        _ => Err(format!("the value of {name} must be a text in quotes")),
+        _ => Err(ServiceError::InvalidVariableValue(name.clone())),
     };
     table.into_iter().flatten().map(variable).collect()
 }
@@ -273,16 +270,15 @@ fn variables(given: Option<&Value>) -> Result<Vec<(String, String)>, String> {
 /// The indexes of all members, each behind those that it waits for.
 ///
 /// # Errors
-/// The end of a sentence that names a circle.
-pub(crate) fn starting_order(members: &[Member]) -> Result<Vec<usize>, String> {
+/// Some members wait for each other.
+pub(crate) fn starting_order(members: &[Member]) -> Result<Vec<usize>, Cycle> {
     let (mut order, mut left) = (Vec::new(), LeanSet::from_iter(0..members.len()));
     while let Some(first) = left.first() {
         let mut path = vec![*first];
         while let Some(next) = members[path[path.len() - 1]].after.iter().find(|index| left.contains(index)) {
             if let Some(start) = path.iter().position(|index| index == next) {
-                let names: Vec<&str> =
-                    path[start..].iter().chain([next]).filter_map(|index| members[*index].service.as_deref()).collect();
-                return Err(format!("has a circle, so these never start: {}", names.join(" waits for ")));
+                let services = path[start..].iter().chain([next]).filter_map(|index| members[*index].service.clone());
+                return Err(Cycle(services.collect()));
             }
             path.push(*next);
         }
@@ -324,8 +320,10 @@ mod tests {
             ("port = 7", "[kafka]\naddresses = ['localhost:7']", "`a` has that address"),
             ("", "[check]\ncommand = ' '", "is empty"),
         ] {
-            let error =
-                parse(&format!("[service.a]\ncommand = 'x'\n{a}\n[service.b]\ncommand = 'x'\n{b}")).err().unwrap();
+            let error = parse(&format!("[service.a]\ncommand = 'x'\n{a}\n[service.b]\ncommand = 'x'\n{b}"))
+                .err()
+                .unwrap()
+                .to_string();
             assert!(error.contains(why) && !error.contains("hunter2"), "{error}");
         }
     }

@@ -78,6 +78,20 @@ fn a_memory_limit_a_secure_listener_and_a_power_loss_on_a_shared_volume_need_wai
     sees("", 11, &["add --waive shared-volume:/data"]);
 }
 
+#[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
+fn the_exit_code_says_whether_the_file_a_flag_or_the_machine_is_at_fault() {
+    let user = crate::guests::user(REPLACE, APP);
+    user.write("shop.yaml", COMPOSE);
+    sees_with(&user, &run("--without web"), &[], 2, &["shop.yaml: unknown service `web`; expected one of app, kafka"]);
+
+    let file_as_cache = user.0.path().join("shop.yaml");
+    sees_with(&user, &run(""), &[("XDG_CACHE_HOME", file_as_cache.to_str().unwrap())], 75, &["set XDG_CACHE_HOME"]);
+
+    user.write("shop.yaml", &format!("{COMPOSE}    pid: host\n"));
+    sees_with(&user, &run(""), &[], 14, &["shop.yaml: service `app`: a run cannot simulate `pid`"]);
+}
+
 /// The two starts differ only in their random bytes.
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]

@@ -100,6 +100,7 @@ fn a_system_that_cannot_work_gets_its_cause() {
     user.write("one.toml", "name = 'one'\n[[step]]\nat = '1s'\nkill-command = { service = 'web' }");
     user.sees(RUN, 14, &["unknown service `web`; expected one of db"]);
     user.sees("run one.toml", 14, &["this step needs services"]);
+    user.sees(&format!("{RUN} --images shop.tar"), 2, &["shop.toml: --images has no use"]);
 }
 
 #[test]

@@ -150,7 +150,7 @@ impl Guests {
         let instances = hosts.into_iter().enumerate().map(|(index, host)| {
             let program = environment::program(deployment, (&directory, index), ports, listener);
             let agent = Vec::from_iter(deployment.has_agent.then_some(AGENT));
-            let root = members[index].root(&deployment.machine, &agent).map_err(|why| (index, why))?;
+            let root = members[index].root(&deployment.machine, &agent).map_err(|why| (index, why.to_string()))?;
             Ok(Instance { host, program, root, last_start: None, is_replaced: false, signals: None, kill_at: None })
         });
         Ok(Guests {

@@ -1,7 +1,6 @@
 //! `--set`, `--config`, `--max-memory` and `--kafka`.
 
 use crate::arguments::{BrokerArgs, SettingArgs};
-use broker_types::OneLine;
 use scenarios_apache::{Apache, Unavailable};
 use scenarios_application::simulated::Application;
 use scenarios_campaign::sources::objections;
@@ -240,7 +239,7 @@ fn add_files(
     }
     // Compose merges its files into one project.
     if let Some(&first) = project.first() {
-        let resolved = resolve(&project, &[]).map_err(|why| refuse(first, &[why], Error::InvalidFile))?;
+        let resolved = resolve(&project, &[]).map_err(|error| error.for_file(first))?;
         files.push((first.clone(), resolved.text.into_bytes()));
     }
 
@@ -264,7 +263,7 @@ pub(crate) fn software_on(machine: &Machine, args: &BrokerArgs) -> Result<Softwa
         let flags = Tuning::from(args.tuning.clone()).flags();
         let tuned = flags.first().map_or("", String::as_str);
         args.refuse_with_system(&[(!tuned.is_empty(), tuned), (args.cold_jvm, "--cold-jvm")])?;
-        return brokers::describe(file).map_err(|why| Error::InvalidFile(format!("{}: {why}", OneLine(file))));
+        return brokers::describe(file).map_err(|error| error.for_file(file));
     }
     // A version wins over a file of the same name.
     if Path::new(given).is_file() && !given.starts_with(|first: char| first.is_ascii_digit()) {

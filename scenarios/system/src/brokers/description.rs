@@ -4,6 +4,7 @@ use super::{BrokerRun, SystemNodes};
 use crate::compose::{Plan, learn_env_file, resolve};
 use crate::date::Date;
 use crate::deployment::RUNS;
+use crate::error::{AddressError, SystemError};
 use crate::log::printed_output::plain_text;
 use crate::{Compose, Deployment, Member, Role, resolve_images, system_file};
 use broker_types::lean::LeanSet;
@@ -70,9 +71,9 @@ enum All {
 ///
 /// # Errors
 /// What is wrong with the file, or why its cluster does not work without a fault.
-pub fn describe(given: &str) -> Result<Software, String> {
-    sim_guest::probe().map_err(|why| why.to_string())?;
-    let path = Path::new(given).canonicalize().map_err(|error| error.to_string())?;
+pub fn describe(given: &str) -> Result<Software, SystemError> {
+    sim_guest::probe().map_err(|why| SystemError::NoGuests(why.to_string()))?;
+    let path = Path::new(given).canonicalize().map_err(SystemError::Unreadable)?;
     learn_env_file(path.parent().unwrap_or(&path));
     let is_compose =
         path.extension().is_some_and(|end| ["yaml", "yml", "json"].iter().any(|known| end.eq_ignore_ascii_case(known)));
@@ -93,10 +94,8 @@ pub fn describe(given: &str) -> Result<Software, String> {
         ..Deployment::default()
     };
     deployment.register_secrets();
-    deployment
-        .set_up(&Machine::default(), Date::default_for(None))
-        .map_err(|error| format!("cannot keep the result of the setup: {error}"))?;
-    system.services = EncodedServices(serde_json::to_string(&deployment).map_err(|error| error.to_string())?);
+    deployment.set_up(&Machine::default(), Date::default_for(None)).map_err(SystemError::SetupNotKept)?;
+    system.services = EncodedServices(serde_json::to_string(&deployment).map_err(SystemError::Encoding)?);
     Ok(software(with_first_run(system, &deployment)?))
 }
 
@@ -104,52 +103,49 @@ fn software(system: BrokerSystem) -> Software {
     Software::Described(system.into())
 }
 
-fn of_system(path: &Path) -> Result<(Vec<Member>, Compose, BrokerKeys), String> {
+fn of_system(path: &Path) -> Result<(Vec<Member>, Compose, BrokerKeys), SystemError> {
     let (system, keys) = system_file::read_brokers(path)?;
     if system.members.iter().any(|member| member.role == Role::Check) || !system.flags.is_empty() {
-        return Err("[check] and [flags] are for an application, and trial has its own clients here".to_owned());
+        return Err(SystemError::ApplicationTables);
     }
     Ok((system.members, Compose::default(), keys))
 }
 
-fn of_compose(path: &Path) -> Result<(Vec<Member>, Compose, BrokerKeys), String> {
+fn of_compose(path: &Path) -> Result<(Vec<Member>, Compose, BrokerKeys), SystemError> {
     let resolved = resolve(&[path], &[])?;
     let keys = resolved.project.trial.as_ref().map(BrokerKeys::deserialize).transpose();
-    let keys = keys.map_err(|error| format!("`x-trial`: {error}"))?.unwrap_or_default();
+    let keys = keys.map_err(SystemError::BrokerKeys)?.unwrap_or_default();
     let (members, compose) = Plan::of_brokers(&resolved)?.system(&[])?;
     Ok((members, compose, keys))
 }
 
 /// Tells the brokers from their dependencies.
-fn layout(members: &mut [Member], keys: &BrokerKeys) -> Result<BrokerSystem, String> {
+fn layout(members: &mut [Member], keys: &BrokerKeys) -> Result<BrokerSystem, SystemError> {
     let count = keys.brokers.len();
     if !(1..=BrokerSystem::MAX_BROKERS).contains(&count) {
-        return Err(format!(
-            "expected 1 to {} addresses in `brokers`, under [kafka] or `x-trial`: brokers = [\"node:9092\"]",
-            BrokerSystem::MAX_BROKERS
-        ));
+        return Err(SystemError::BrokerCount);
     }
     let is_of_client = |name: &str| name.rsplit_once('-').is_some_and(|(kind, _)| CLIENT_HOSTS.contains(&kind));
     if let Some(member) = members.iter().find(|member| is_of_client(&member.name)) {
-        return Err(format!("a client of the simulation can have the name `{}`; rename that service", member.name));
+        return Err(SystemError::NameOfClient(member.name.clone()));
     }
 
     let mut system = BrokerSystem::default();
     let mut taken = LeanSet::new();
     for (number, text) in (1..).zip(&keys.brokers) {
-        let invalid = |why: &str| format!("entry {number} of `brokers`: {why}");
+        let invalid = |cause| SystemError::Address { key: "brokers", number, cause };
         let (name, port) = system_file::host_and_port(text).map_err(invalid)?;
         let is_meant = |index: &usize| host_of(&members[*index], 0).aliases.contains(&name);
         let by_name = members.iter().position(|member| member.name == name);
         let index = match (by_name, &Vec::from_iter((0..members.len()).filter(is_meant))[..]) {
             (Some(index), _) | (None, &[index]) => index,
             _ => {
-                let known = Vec::from_iter(members.iter().map(|member| member.name.as_str())).join(", ");
-                return Err(invalid(&format!("expected one of the hosts {known}")));
+                let known = members.iter().map(|member| member.name.clone()).collect();
+                return Err(invalid(AddressError::UnknownHost(known)));
             }
         };
         if !taken.insert(index) {
-            return Err(invalid("its host is listed already; one address of each host is enough"));
+            return Err(invalid(AddressError::Repeated));
         }
         // A broker must not have run before the first fault can hit it.
         members[index].container.iter_mut().for_each(|container| container.needs_kafka = true);
@@ -169,7 +165,7 @@ fn layout(members: &mut [Member], keys: &BrokerKeys) -> Result<BrokerSystem, Str
         Survives { crash: promised(crash, all), power_loss: promised(power_loss, 0), wipe: promised(wipe, 0) };
     system.replication_factor = keys.replication_factor.map_or(all.min(3), |factor| factor.get().into());
     if system.replication_factor > all {
-        return Err("`replication-factor` is larger than the number of `brokers`".to_owned());
+        return Err(SystemError::ReplicationFactor);
     }
     Ok(system)
 }
@@ -181,7 +177,7 @@ fn host_of(member: &Member, port: u16) -> SystemHost {
 }
 
 /// Adds the broker's features, and which hosts talk to each other.
-fn with_first_run(system: BrokerSystem, deployment: &Deployment) -> Result<BrokerSystem, String> {
+fn with_first_run(system: BrokerSystem, deployment: &Deployment) -> Result<BrokerSystem, SystemError> {
     let mut scenario: Scenario =
         format!("{FIRST_RUN}run.duration = '{FIRST_RUN_SECONDS}s'").parse().expect("it is valid");
     scenario.use_software(&software(system.clone()));
@@ -191,9 +187,7 @@ fn with_first_run(system: BrokerSystem, deployment: &Deployment) -> Result<Broke
     if report.run.boot_failed || report.verdict == Verdict::Inconclusive {
         let file = Path::new(RUNS).join(FIRST_LOG);
         let saved = std::fs::create_dir_all(RUNS).and_then(|()| std::fs::write(&file, log));
-        let place =
-            saved.map_or_else(|error| format!("cannot be saved: {error}"), |()| format!("is in {}", file.display()));
-        return Err(format!("{}\nThe whole output {place}", failure_of(&report)));
+        return Err(SystemError::FirstRun { failure: failure_of(&report), log: saved.map(|()| file) });
     }
 
     let state = std::mem::take(&mut *nodes.state());

@@ -2,6 +2,7 @@
 
 use super::keys;
 use super::resolve::Resolved;
+use crate::error::ServiceError;
 use crate::services::container::{Container, Health, Privileges};
 use scenarios_file::compose::{HealthCheck, Service};
 use std::time::Duration;
@@ -28,13 +29,13 @@ const CAPABILITIES: [(&str, u32); 17] = [
 ];
 
 /// `is_awaited`: other services wait for its health check.
-pub(super) fn container(resolved: &Resolved, name: &str, is_awaited: bool) -> Result<Container, String> {
+pub(super) fn container(resolved: &Resolved, name: &str, is_awaited: bool) -> Result<Container, ServiceError> {
     let service = &resolved.project.services[name];
     keys::check(service)?;
     let built = |separator: char| format!("{}{separator}{}", resolved.project.name, name.to_ascii_lowercase());
     let of_image = match &service.image {
         Some(image) => Container::of_image(image)?,
-        None if service.build.is_none() => return Err("it has neither `image` nor `build`".to_owned()),
+        None if service.build.is_none() => return Err(ServiceError::MissingImage),
         // Podman and the first Compose join the names with an underscore.
         None => Container { images: vec![built('-'), built('_')], ..Container::of_image(&built('-'))? },
     };
@@ -69,10 +70,10 @@ fn capability(name: &str) -> Option<u64> {
     CAPABILITIES.iter().find(|(known, _)| *known == name.trim_start_matches("CAP_")).map(|(_, number)| 1 << number)
 }
 
-fn privileges(service: &Service) -> Result<Privileges, String> {
+fn privileges(service: &Service) -> Result<Privileges, ServiceError> {
     let mut privileges = Privileges::default();
     for name in &service.cap_add {
-        privileges.added |= capability(name).ok_or_else(|| keys::refusal(&format!("cap_add: {name}")))?;
+        privileges.added |= capability(name).ok_or_else(|| ServiceError::UnsupportedKey(format!("cap_add: {name}")))?;
     }
     for name in &service.cap_drop {
         // A container does not have the capabilities that the table lacks.
@@ -83,24 +84,24 @@ fn privileges(service: &Service) -> Result<Privileges, String> {
             ("no-new-privileges", value) => privileges.are_final = value != "false",
             // These options only lift restrictions of the engine's host.
             ("label", _) | ("seccomp" | "apparmor" | "systempaths", "unconfined") => {}
-            (kind, _) => return Err(keys::refusal(&format!("security_opt: {kind}"))),
+            (kind, _) => return Err(ServiceError::UnsupportedKey(format!("security_opt: {kind}"))),
         }
     }
     Ok(privileges)
 }
 
-fn duration(key: &str, text: &str) -> Result<Duration, String> {
-    humantime::parse_duration(text).or(Err(format!("`{key}` must be a time such as 10s or 1m30s")))
+fn duration(key: &'static str, text: &str) -> Result<Duration, ServiceError> {
+    humantime::parse_duration(text).or(Err(ServiceError::InvalidDuration { key }))
 }
 
-fn stop_time(text: &str) -> Result<Duration, String> {
+fn stop_time(text: &str) -> Result<Duration, ServiceError> {
     // The same limit as for the `grace` of a step.
     const LONGEST: Duration = Duration::from_secs(600);
     let time = duration("stop_grace_period", text)?;
-    if time > LONGEST { Err("`stop_grace_period` can be at most 10m".to_owned()) } else { Ok(time) }
+    if time > LONGEST { Err(ServiceError::LongStopTime) } else { Ok(time) }
 }
 
-fn health(check: &HealthCheck) -> Result<Health, String> {
+fn health(check: &HealthCheck) -> Result<Health, ServiceError> {
     let time = |key, text: &Option<String>| text.as_ref().map_or(Ok(Duration::ZERO), |text| duration(key, text));
     Ok(Health {
         test: if check.disable { vec!["NONE".to_owned()] } else { check.test.clone() },

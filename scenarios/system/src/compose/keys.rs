@@ -2,6 +2,7 @@
 //!
 //! docs/APPLICATION-REFERENCE.md lists the harmless keys with the reasons.
 
+use crate::error::ServiceError;
 use scenarios_file::compose::Service;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -86,22 +87,17 @@ fn is_harmless(key: &str, value: &Value) -> bool {
         || HIGH_LIMITS.iter().any(|(known, least)| is_below(key, known) && is_high(*least))
 }
 
-/// The sentence that refuses a key. Its remedy works for every key.
-pub(super) fn refusal(key: &str) -> String {
-    format!("a run cannot simulate `{key:.80}`; if the service works without it, remove it in a second --compose file")
-}
-
 /// Refuses the first key that could change a verdict, and that a run does not simulate.
-pub(super) fn check(service: &Service) -> Result<(), String> {
+pub(super) fn check(service: &Service) -> Result<(), ServiceError> {
     if !service.volumes_from.is_empty() {
-        return Err("a run cannot simulate `volumes_from`; name the volume under `volumes` in both services".into());
+        return Err(ServiceError::VolumesFrom);
     } else if !service.post_start.is_empty() {
-        return Err("a run cannot simulate `post_start`; move the hook into the command, or into a service".into());
+        return Err(ServiceError::PostStart);
     }
     other_keys(service)
         .iter()
         .find(|(key, value)| !is_harmless(key, value))
-        .map_or(Ok(()), |(key, _)| Err(refusal(key)))
+        .map_or(Ok(()), |(key, _)| Err(ServiceError::UnsupportedKey(key.clone())))
 }
 
 pub(super) fn limits_memory(service: &Service) -> bool {

@@ -10,7 +10,7 @@
 
 mod container;
 mod differences;
-mod jobs;
+pub(crate) mod jobs;
 mod keys;
 mod mounts;
 mod network;
@@ -27,6 +27,7 @@ pub use selection::Choice;
 pub use variables::learn_env_file;
 
 use crate::Compose;
+use crate::error::{ServiceError, SystemError};
 use crate::services::member::{Member, Peer, Role};
 use crate::system_file::{host_name, starting_order};
 use broker_types::lean::{LeanMap, LeanSet};
@@ -46,27 +47,20 @@ pub struct Plan<'a> {
     selection: Selection<'a>,
 }
 
-/// Names the service in an error, and adds the remedy that always exists.
-fn of_service(name: &str, why: &str) -> String {
-    format!("service `{name}`: {why}. --without {name} leaves the service out")
-}
-
 impl<'a> Plan<'a> {
     /// # Errors
     /// The project has no broker, or lacks a service that the user has named.
-    pub fn new(resolved: &'a Resolved, choice: Choice<'_>) -> Result<Self, String> {
+    pub fn new(resolved: &'a Resolved, choice: Choice<'_>) -> Result<Self, SystemError> {
         let roles = service_roles(&resolved.project);
         if !roles.values().any(|role| matches!(role, ServiceRole::Broker(_))) {
-            return Err("no service is a Kafka broker. If one has an image of its own, give it the variable \
-                KAFKA_ADVERTISED_LISTENERS with its name; otherwise add `kafka: { image: apache/kafka }`"
-                .to_owned());
+            return Err(SystemError::NoBroker);
         }
         let selection = selection::select(&resolved.project, &roles, choice)?;
         Ok(Plan { resolved, roles, selection })
     }
 
     /// For a project whose own brokers are tested. All its services run.
-    pub(super) fn of_brokers(resolved: &'a Resolved) -> Result<Self, String> {
+    pub(super) fn of_brokers(resolved: &'a Resolved) -> Result<Self, SystemError> {
         let roles = resolved.project.services.keys().map(|name| (name.as_str(), ServiceRole::Application)).collect();
         let selection = selection::select(&resolved.project, &roles, Choice::default())?;
         Ok(Plan { resolved, roles, selection })
@@ -84,7 +78,7 @@ impl<'a> Plan<'a> {
     ///
     /// # Errors
     /// What a run cannot simulate, with the service and the remedy.
-    pub fn system(&self, command: &[Member]) -> Result<(Vec<Member>, Compose), String> {
+    pub fn system(&self, command: &[Member]) -> Result<(Vec<Member>, Compose), SystemError> {
         let members = self.members(command)?;
         let brokers = self.brokers();
         let compose = Compose {
@@ -100,16 +94,11 @@ impl<'a> Plan<'a> {
     ///
     /// # Errors
     /// A job whose effect cannot be known, with the remedies.
-    pub fn topics(&self) -> Result<Vec<CreatedTopic>, String> {
+    pub fn topics(&self) -> Result<Vec<CreatedTopic>, SystemError> {
         let services = &self.resolved.project.services;
         let mut topics = jobs::CreatedTopics::default();
         for (name, broker) in self.brokers().all {
-            let unknown = |why| {
-                format!(
-                    "service `{name}`: its topics are unknown, because {why}; remove that part in a second --compose \
-                     file, and pass the topics with --topic"
-                )
-            };
+            let unknown = |cause| SystemError::BrokerTopics { service: name.to_owned(), cause };
             topics.add_broker(self.resolved, &services[name], broker).map_err(unknown)?;
         }
 
@@ -117,13 +106,7 @@ impl<'a> Plan<'a> {
         jobs.sort_by_key(|(name, _)| self.depth(name, 0));
         for (name, is_started) in jobs {
             match topics.add_job(self.resolved, &services[name]) {
-                Err(why) if is_started => {
-                    return Err(format!(
-                        "service `{name}`: the effect of this job is unknown, because {why}. Leave it out with \
-                         --without {name} and pass its topics with --topic, or run it from its image by naming it and \
-                         your other services with --service"
-                    ));
-                }
+                Err(cause) if is_started => return Err(SystemError::Job { service: name.to_owned(), cause }),
                 _ => {}
             }
         }
@@ -155,23 +138,23 @@ impl<'a> Plan<'a> {
         with_registry.map(note).collect()
     }
 
-    fn members(&self, command: &[Member]) -> Result<Vec<Member>, String> {
+    fn members(&self, command: &[Member]) -> Result<Vec<Member>, SystemError> {
         let services = &self.resolved.project.services;
         let running = &self.selection.running;
         let total =
             running.iter().map(|name| u64::from(services[*name].replicas())).sum::<u64>() + command.len() as u64;
         if total == 0 {
-            return Err("it has no service to run besides Kafka; add your application as `-- COMMAND`".to_owned());
+            return Err(SystemError::NoApplication);
         } else if total > MAX_INSTANCES.into() {
-            return Err(format!(
-                "it has {total} containers, and a run takes {MAX_INSTANCES}; select some with --service"
-            ));
+            return Err(SystemError::TooManyContainers(total));
         }
 
         let hosts: Vec<&str> = running.iter().flat_map(|name| (0..services[*name].replicas()).map(|_| *name)).collect();
         let mut members = Vec::new();
         for name in running {
-            let first = self.member(name, &hosts).map_err(|why| of_service(name, &why))?;
+            let first = self
+                .member(name, &hosts)
+                .map_err(|cause| SystemError::ComposeService { service: (*name).to_owned(), cause })?;
             members.extend(first.instances(services[*name].replicas()));
         }
         mounts::share(&mut members, &self.resolved.folder);
@@ -192,13 +175,13 @@ impl<'a> Plan<'a> {
 
         let mut names = LeanSet::new();
         if let Some(twice) = members.iter().find(|member| !names.insert(&member.name)) {
-            return Err(format!("two services would both run on the host `{}`; rename one", twice.name));
+            return Err(SystemError::HostClash(twice.name.clone()));
         }
-        starting_order(&members).map_err(|circle| format!("`depends_on` {circle}")).map(|_| members)
+        starting_order(&members).map_err(|cycle| SystemError::Order { key: "depends_on", cycle }).map(|_| members)
     }
 
     /// The first host of a service. `hosts` has the service of each member.
-    fn member(&self, name: &str, hosts: &[&str]) -> Result<Member, String> {
+    fn member(&self, name: &str, hosts: &[&str]) -> Result<Member, ServiceError> {
         let project = &self.resolved.project;
         let service = &project.services[name];
         let client = Client::Service(service);
@@ -213,7 +196,7 @@ impl<'a> Plan<'a> {
         let missing_servers = brokers.missing_servers(client);
         let mut registries = missing_servers.iter().filter(|server| server.what == SCHEMA_REGISTRY);
         if let Some(registry) = registries.find(|server| network::mentions(service, &server.host, server.port)) {
-            return Err(format!("it {}", registry.need()));
+            return Err(ServiceError::MissingServer(registry.clone().into()));
         }
         let addresses = brokers.addresses(client);
         let is_of_kafka =

@@ -1,7 +1,7 @@
 //! The mounts of a service: volumes, bind mounts, file systems in memory, configs and secrets.
 
-use super::keys::refusal;
 use super::resolve::Resolved;
+use crate::error::{GrantError, ServiceError};
 use crate::services::member::Member;
 use crate::services::mount::beside;
 use crate::services::mount::{Kind, Mount};
@@ -13,7 +13,7 @@ const SYSTEM_FOLDERS: [&str; 3] = ["/proc", "/sys", "/dev"];
 /// Devices that every simulated host has. Projects mount one over another to get random numbers without waiting.
 const RANDOM_DEVICES: [&str; 2] = ["/dev/random", "/dev/urandom"];
 
-pub(super) fn mounts(resolved: &Resolved, service: &Service) -> Result<Vec<Mount>, String> {
+pub(super) fn mounts(resolved: &Resolved, service: &Service) -> Result<Vec<Mount>, ServiceError> {
     let project = &resolved.project;
     let mut all = Vec::new();
     for entry in &service.volumes {
@@ -28,8 +28,8 @@ pub(super) fn mounts(resolved: &Resolved, service: &Service) -> Result<Vec<Mount
         ("secrets", "/run/secrets", &service.secrets, &project.secrets),
     ] {
         for grant in grants {
-            let named = |why| format!("`{}` in `{key}` {why}", grant.source);
-            let source = sources.get(&grant.source).ok_or_else(|| named("is not defined".to_owned()))?;
+            let named = |cause| ServiceError::Grant { key, name: grant.source.clone(), cause };
+            let source = sources.get(&grant.source).ok_or_else(|| named(GrantError::Undefined))?;
             all.push(granted(resolved, folder, grant, source).map_err(named)?);
         }
     }
@@ -43,62 +43,58 @@ pub(super) fn mounts(resolved: &Resolved, service: &Service) -> Result<Vec<Mount
     all.iter().try_for_each(check).map(|()| all)
 }
 
-fn check(mount: &Mount) -> Result<(), String> {
+fn check(mount: &Mount) -> Result<(), ServiceError> {
     let is_of_system = |path: &Path| SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder));
     match &mount.kind {
-        _ if !mount.target.is_absolute() => Err("a mount has no absolute path in the container".to_owned()),
+        _ if !mount.target.is_absolute() => Err(ServiceError::RelativeMount),
         Kind::Bind(source) if source.extension().is_some_and(|ending| ending == "sock") => {
-            Err(format!("it mounts {}, but a run has no engine and no other program of your machine", source.display()))
+            Err(ServiceError::MountsSocket(source.clone()))
         }
         Kind::Bind(source) if is_of_system(source) || source == Path::new("/") => {
-            Err(format!("it mounts {} of the engine's host, which a run does not have", source.display()))
+            Err(ServiceError::MountsSystemFolder(source.clone()))
         }
-        _ if is_of_system(&mount.target) => Err(refusal(&format!("volumes: {}", mount.target.display()))),
+        _ if is_of_system(&mount.target) => {
+            Err(ServiceError::UnsupportedKey(format!("volumes: {}", mount.target.display())))
+        }
         _ => Ok(()),
     }
 }
 
-fn mode(given: Option<&Mode>) -> Result<Option<u32>, String> {
-    given.map(|mode| mode.bits().ok_or_else(|| "has a `mode` that is not an octal number".to_owned())).transpose()
-}
-
-fn volume(resolved: &Resolved, entry: &compose::Mount) -> Result<Mount, String> {
+fn volume(resolved: &Resolved, entry: &compose::Mount) -> Result<Mount, ServiceError> {
     let at_target = |kind| Ok(Mount::new(&entry.target, kind));
     let is_copy = !entry.volume.nocopy;
     let source = entry.source.as_deref().filter(|source| !source.is_empty());
     match (entry.kind.as_str(), source) {
         ("bind", Some(source)) => at_target(Kind::Bind(resolved.source(source))),
         ("tmpfs", _) => {
-            at_target(Kind::Memory { mode: mode(entry.tmpfs.mode.as_ref())?, owner: (0, 0), is_executable: false })
+            let mode = entry.tmpfs.mode.as_ref().map(|mode| mode.bits().ok_or(ServiceError::InvalidTmpfsMode));
+            at_target(Kind::Memory { mode: mode.transpose()?, owner: (0, 0), is_executable: false })
         }
         ("volume", None) => at_target(Kind::volume(None, is_copy)),
         ("volume", Some(key)) => {
             let volume =
-                resolved.project.volumes.get(key).ok_or_else(|| format!("the volume `{key}` is not defined"))?;
+                resolved.project.volumes.get(key).ok_or_else(|| ServiceError::UndefinedVolume(key.to_owned()))?;
             let option = |name: &str| volume.driver_opts.get(name).map_or("", String::as_str);
             match volume.driver.as_deref().unwrap_or("local") {
                 "local" if volume.driver_opts.is_empty() => at_target(Kind::volume(Some(volume.name.clone()), is_copy)),
                 "local" if option("o").split(',').any(|flag| flag == "bind") => {
                     at_target(Kind::Bind(resolved.source(option("device"))))
                 }
-                _ => Err(format!(
-                    "a run cannot simulate the driver or the `driver_opts` of the volume `{key}`; make it a plain \
-                     volume or a `tmpfs` in a second --compose file"
-                )),
+                _ => Err(ServiceError::VolumeDriver(key.to_owned())),
             }
         }
-        (kind, _) => Err(refusal(&format!("volumes.type: {kind}"))),
+        (kind, _) => Err(ServiceError::UnsupportedKey(format!("volumes.type: {kind}"))),
     }
 }
 
 /// An entry of `tmpfs`, with the options of mount(8).
-fn in_memory(target: &str, options: &str) -> Result<Mount, String> {
+fn in_memory(target: &str, options: &str) -> Result<Mount, ServiceError> {
     let mut mode = None;
     let mut owner = (0, 0);
     let mut is_executable = false;
     let mut is_read_only = false;
     for option in options.split(',').filter(|option| !option.is_empty()) {
-        let invalid = || format!("the option `{option:.40}` of `tmpfs` has an invalid number");
+        let invalid = || ServiceError::InvalidTmpfsOption(option.to_owned());
         match option.split_once('=').unwrap_or((option, "")) {
             ("mode", bits) => mode = Some(Mode::Octal(bits.to_owned()).bits().ok_or_else(invalid)?),
             ("uid", id) => owner.0 = id.parse().ok().ok_or_else(invalid)?,
@@ -106,14 +102,14 @@ fn in_memory(target: &str, options: &str) -> Result<Mount, String> {
             (flag @ ("exec" | "noexec"), _) => is_executable = flag == "exec",
             (flag @ ("ro" | "rw"), _) => is_read_only = flag == "ro",
             ("size" | "nosuid" | "suid" | "nodev" | "dev" | "noatime" | "relatime", _) => {}
-            _ => return Err(refusal(&format!("tmpfs: {option}"))),
+            _ => return Err(ServiceError::UnsupportedKey(format!("tmpfs: {option}"))),
         }
     }
     Ok(Mount { is_read_only, ..Mount::new(target, Kind::Memory { mode, owner, is_executable }) })
 }
 
-/// A config or a secret. The error is the end of a sentence about it.
-fn granted(resolved: &Resolved, folder: &str, grant: &FileGrant, source: &FileSource) -> Result<Mount, String> {
+/// A config or a secret.
+fn granted(resolved: &Resolved, folder: &str, grant: &FileGrant, source: &FileSource) -> Result<Mount, GrantError> {
     let target = Path::new(folder).join(grant.target.as_ref().unwrap_or(&grant.source));
     let text = match source {
         // Compose mounts a file as it is, whatever owner and mode the service asks for.
@@ -122,13 +118,13 @@ fn granted(resolved: &Resolved, folder: &str, grant: &FileGrant, source: &FileSo
         }
         FileSource { content: Some(content), .. } => content,
         FileSource { environment: Some(name), .. } => {
-            resolved.variables.get(name).ok_or_else(|| format!("needs the variable {name}; set it"))?
+            resolved.variables.get(name).ok_or_else(|| GrantError::UnsetVariable(name.clone()))?
         }
-        _ => return Err("is external; give it a `file` in a second --compose file".to_owned()),
+        _ => return Err(GrantError::External),
     };
-    let id = |id: &Option<String>| id.as_ref().map_or(Ok(0), |id| id.parse().or(Err("has an invalid `uid` or `gid`")));
+    let id = |id: &Option<String>| id.as_ref().map_or(Ok(0), |id| id.parse().or(Err(GrantError::InvalidOwner)));
     let access = scenarios_host::images::Access {
-        mode: mode(grant.mode.as_ref())?.unwrap_or(0o444),
+        mode: grant.mode.as_ref().map_or(Some(0o444), Mode::bits).ok_or(GrantError::InvalidMode)?,
         owner: (id(&grant.uid)?, id(&grant.gid)?),
     };
     Ok(Mount::new(target, Kind::Text(text.clone(), access)))

@@ -1,6 +1,6 @@
 //! The names and addresses under which a service of a project reaches the others, and the brokers.
 
-use super::keys::refusal;
+use crate::error::ServiceError;
 use crate::processes::host_names::{HOST_NAME, fixed_address};
 use crate::services::member::{MissingServer, Peer};
 use broker_types::lean::{LeanMap, LeanSet};
@@ -47,13 +47,13 @@ pub(super) fn mentions(service: &Service, host: &str, port: u16) -> bool {
 }
 
 /// Refuses what a run cannot simulate of a service's networks.
-pub(super) fn check(project: &Project, service: &Service) -> Result<(), String> {
+pub(super) fn check(project: &Project, service: &Service) -> Result<(), ServiceError> {
     match service.network_mode.as_deref() {
         None | Some("host" | "none" | "bridge") => {}
         Some(mode) if mode.contains(':') => {
-            return Err("`network_mode` cannot share another container's network; connect by name".to_owned());
+            return Err(ServiceError::SharedNetwork);
         }
-        Some(_) => return Err(refusal("network_mode")),
+        Some(_) => return Err(ServiceError::UnsupportedKey("network_mode".to_owned())),
     }
 
     // A simulated host has an address of its own.
@@ -62,7 +62,7 @@ pub(super) fn check(project: &Project, service: &Service) -> Result<(), String> 
         let has_address =
             |text: &String| text.split(|char: char| !char.is_ascii_digit() && char != '.').any(|word| word == address);
         if texts(service).chain(&service.extra_hosts).any(has_address) {
-            return Err(format!("it uses the `ipv4_address` {address}, which no simulated host has; connect by name"));
+            return Err(ServiceError::FixedAddress(address.clone()));
         }
     }
     Ok(())
@@ -88,11 +88,11 @@ pub(super) fn names(project: &Project, client: Client<'_>, server: &str) -> Vec<
 }
 
 /// The entries of a service's `extra_hosts`.
-pub(super) fn extra_hosts(service: &Service) -> Result<LeanMap<String, Peer>, String> {
+pub(super) fn extra_hosts(service: &Service) -> Result<LeanMap<String, Peer>, ServiceError> {
     let mut all = LeanMap::new();
     for entry in &service.extra_hosts {
         let parts = entry.split_once('=').or(entry.split_once(':')).filter(|(name, _)| is_name(name));
-        let (name, address) = parts.ok_or("an entry of `extra_hosts` is invalid; expected NAME=ADDRESS")?;
+        let (name, address) = parts.ok_or(ServiceError::InvalidExtraHost)?;
         let peer = if address == "host-gateway" { Some(Peer::Host) } else { address.parse().ok().map(Peer::Address) };
         // A simulated host has no IPv6.
         all.extend(peer.map(|peer| (name.to_ascii_lowercase(), peer)));

@@ -1,5 +1,6 @@
 //! Runs the user's Compose. Its command `config` needs no engine.
 
+use crate::error::SystemError;
 use serde_json::Value;
 use std::ffi::OsString;
 use std::io::{self, Write};
@@ -45,12 +46,12 @@ impl Program {
     }
 
     /// Runs `config`. `input` is the content of the file `-`.
-    pub(super) fn config(&self, arguments: &[&str], input: &str) -> Result<Answer, String> {
+    pub(super) fn config(&self, arguments: &[&str], input: &str) -> Result<Answer, SystemError> {
         let files = self.files.iter().flat_map(|file| ["--file".into(), file.into()]);
         let words: Vec<OsString> = files.chain(["config"].iter().chain(arguments).map(Into::into)).collect();
-        let name = format!("`{} config`", self.command.join(" "));
+        let program = || self.command.join(" ");
         let Output { status, stdout, stderr } =
-            self.run(&words, input).map_err(|error| format!("{name} cannot start: {error}"))?;
+            self.run(&words, input).map_err(|cause| SystemError::ComposeCannotStart { program: program(), cause })?;
 
         let [text, warnings] = [stdout, stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
         if status.success() {
@@ -58,14 +59,15 @@ impl Program {
         }
         let errors: Vec<&str> = warnings.lines().filter(|line| !line.contains("level=warning")).collect();
         let message = scenarios_program::secrets::known().hide_all(errors.join(" ").trim()).into_owned();
-        Err(format!("{name} says: {message:.MAX_MESSAGE$}"))
+        Err(SystemError::ComposeRefuses { program: program(), message: format!("{message:.MAX_MESSAGE$}") })
     }
 
     /// Runs `config --format json`, and returns the document with Compose's warnings.
-    pub(super) fn json(&self, arguments: &[&str], input: &str) -> Result<(Value, String), String> {
+    pub(super) fn json(&self, arguments: &[&str], input: &str) -> Result<(Value, String), SystemError> {
         let Answer { text, warnings } = self.config(&[&["--format", "json"], arguments].concat(), input)?;
-        let document = serde_json::from_str(&text);
-        document.map(|document| (document, warnings)).or(Err(format!("`{}` printed no JSON", self.command.join(" "))))
+        let document = serde_json::from_str(&text)
+            .map_err(|_| SystemError::ComposePrintsNoJson { program: self.command.join(" ") })?;
+        Ok((document, warnings))
     }
 
     fn run(&self, words: &[OsString], input: &str) -> io::Result<Output> {

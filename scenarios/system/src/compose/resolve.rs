@@ -2,6 +2,7 @@
 
 use super::program::Program;
 use super::variables;
+use crate::error::{SystemError, Unresolved};
 use crate::services::mount::beside;
 use broker_types::lean::{LeanMap, LeanSet};
 use scenarios_file::MAX_FILE_BYTES;
@@ -16,8 +17,6 @@ use std::path::{Path, PathBuf};
 const DEFAULT_FILES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
 const OVERRIDE_FILES: [&str; 4] =
     ["compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"];
-const REMEDIES: &str = "install Docker Compose, which needs no engine for this, or pass the file that \
-    `docker compose config --no-path-resolution` prints on a machine that has it";
 
 pub struct Resolved {
     pub(crate) project: Project,
@@ -47,12 +46,12 @@ fn folder_of(file: &Path) -> PathBuf {
 }
 
 /// The path with an absolute folder. A link at its end stays, because Compose counts from the folder of the link.
-fn absolute(file: &Path) -> Result<PathBuf, String> {
-    let named = |why: &dyn std::fmt::Display| format!("{}: {why}", file.display());
-    if !file.metadata().map_err(|error| named(&error))?.is_file() {
-        return Err(named(&"expected a regular file, because its paths count from its folder"));
+fn absolute(file: &Path) -> Result<PathBuf, SystemError> {
+    let named = |cause| SystemError::ComposeFile { path: file.to_owned(), cause };
+    if !file.metadata().map_err(named)?.is_file() {
+        return Err(named(io::Error::other("expected a regular file, because its paths count from its folder")));
     }
-    let folder = file.with_file_name(".").canonicalize().map_err(|error| named(&error))?;
+    let folder = file.with_file_name(".").canonicalize().map_err(named)?;
     Ok(folder.join(file.file_name().unwrap_or_default()))
 }
 
@@ -70,31 +69,30 @@ fn is_default(file: &Path) -> bool {
 ///
 /// # Errors
 /// What is wrong with the files, or the remedies if they need Compose and it is missing.
-pub fn resolve(files: &[impl AsRef<Path>], selected: &[String]) -> Result<Resolved, String> {
+pub fn resolve(files: &[impl AsRef<Path>], selected: &[String]) -> Result<Resolved, SystemError> {
     let files = files.iter().map(|file| absolute(file.as_ref())).collect::<Result<Vec<_>, _>>()?;
-    let first = files.first().ok_or("expected a file")?;
+    let first = files.first().ok_or(SystemError::NoComposeFile)?;
     variables::learn_env_file(&folder_of(first));
     for file in &files {
-        let bytes = read(&LocalFiles, file).map_err(|error| format!("{}: {error}", file.display()))?;
+        let bytes = read(&LocalFiles, file).map_err(|cause| SystemError::ComposeFile { path: file.clone(), cause })?;
         secrets::learn_settings("the Compose file", &String::from_utf8_lossy(&bytes));
     }
 
     let finds_files = files.len() == 1 && is_default(first);
     let why = match OVERRIDE_FILES.iter().find(|name| finds_files && first.with_file_name(name).exists()) {
-        _ if files.len() > 1 => "only Compose can merge several files".to_owned(),
-        Some(name) => format!("{name} overrides it"),
+        _ if files.len() > 1 => Unresolved::SeveralFiles,
+        Some(name) => Unresolved::Overridden(name),
         None => match Resolved::read(&LocalFiles, first) {
             Ok(resolved) => return Ok(resolved),
             Err(why) => why,
         },
     };
-    let compose =
-        Program::find(folder_of(first)).ok_or_else(|| format!("{why}, and Compose is missing; {REMEDIES}"))?;
+    let compose = Program::find(folder_of(first)).ok_or(SystemError::ComposeMissing(why))?;
     Resolved::by_compose(&compose, files, finds_files, selected)
 }
 
 /// The project, with the selected services that only an inactive profile has. Also returns Compose's warnings.
-fn project_document(compose: &Program, selected: &[String]) -> Result<(Value, String), String> {
+fn project_document(compose: &Program, selected: &[String]) -> Result<(Value, String), SystemError> {
     // With relative paths, a replay can move the project to another folder.
     const FLAGS: [&str; 2] = ["--no-path-resolution", "--"];
     let (mut all, warnings) = compose.json(&FLAGS, "")?;
@@ -115,16 +113,17 @@ impl Resolved {
     /// Reads a file that is resolved already, from this machine or from a bundle. `path` is absolute.
     ///
     /// # Errors
-    /// Why the file is not resolved, as a clause.
-    pub fn read(files: &dyn RealFiles, path: &Path) -> Result<Self, String> {
-        let bytes = read(files, path).map_err(|error| error.to_string())?;
+    /// Why the file is not resolved.
+    pub fn read(files: &dyn RealFiles, path: &Path) -> Result<Self, Unresolved> {
+        let bytes = read(files, path).map_err(Unresolved::Unreadable)?;
         secrets::learn_settings("the Compose file", &String::from_utf8_lossy(&bytes));
-        let resolved = Resolved::new(document(&bytes)?, folder_of(path), variables::of_process())?;
+        let resolved =
+            Resolved::new(document(&bytes).map_err(Unresolved::Form)?, folder_of(path), variables::of_process())?;
 
         // Compose gives a variable without a value that of its own environment.
         let mut declared = resolved.project.services.values().flat_map(|service| &service.environment);
         match declared.find(|(name, value)| value.is_none() && resolved.variables.contains_key(*name)) {
-            Some((name, _)) => Err(format!("it takes the variable {name} from the environment")),
+            Some((name, _)) => Err(Unresolved::InheritedVariable(name.clone())),
             None => Ok(resolved),
         }
     }
@@ -134,7 +133,7 @@ impl Resolved {
         files: Vec<PathBuf>,
         finds_files: bool,
         selected: &[String],
-    ) -> Result<Self, String> {
+    ) -> Result<Self, SystemError> {
         let first = files[0].clone();
         let mut compose = compose.with_files(files);
         let variables = variables::of_project(&compose)?;
@@ -153,19 +152,22 @@ impl Resolved {
             &|marked| Ok(project_document(marked, selected)?.0),
             &document,
         )?;
-        let unusable =
-            |why| format!("the output of Compose cannot be used, because {why}; use Docker Compose 5 or later");
-        let resolved = Resolved::new(document, folder_of(&first), variables).map_err(unusable)?;
+
+        let resolved = Resolved::new(document, folder_of(&first), variables).map_err(SystemError::ComposeOutput)?;
 
         let unset = warnings.lines().filter(|line| line.contains("variable is not set"));
         let unset: LeanSet<_> = unset.filter_map(|line| line.split("\\\"").nth(1)).map(str::to_owned).collect();
         Ok(Resolved { unset: unset.into_iter().collect(), ..resolved })
     }
 
-    pub(super) fn new(document: Value, folder: PathBuf, variables: LeanMap<String, String>) -> Result<Self, String> {
+    pub(super) fn new(
+        document: Value,
+        folder: PathBuf,
+        variables: LeanMap<String, String>,
+    ) -> Result<Self, Unresolved> {
         let text = document.to_string();
-        let resolved =
-            Resolved { project: Project::from_resolved(document)?, text, folder, variables, unset: Vec::new() };
+        let project = Project::from_resolved(document).map_err(Unresolved::Form)?;
+        let resolved = Resolved { project, text, folder, variables, unset: Vec::new() };
         resolved.learn_secrets();
         Ok(resolved)
     }

@@ -1,6 +1,7 @@
 //! Decides which services of a project run as containers, and which jobs create topics.
 
 use super::network::mentions;
+use crate::error::SystemError;
 use broker_types::lean::LeanSet;
 use scenarios_file::ServiceRole;
 use scenarios_file::compose::{Project, Service};
@@ -34,19 +35,23 @@ fn needs_zookeeper(project: &Project, roles: &Roles<'_>, service: &Service, zook
     waits_only_for_it || names.iter().any(|name| mentions(service, name, ZOOKEEPER_PORT))
 }
 
-pub(super) fn select<'a>(project: &'a Project, roles: &Roles<'a>, choice: Choice<'_>) -> Result<Selection<'a>, String> {
+pub(super) fn select<'a>(
+    project: &'a Project,
+    roles: &Roles<'a>,
+    choice: Choice<'_>,
+) -> Result<Selection<'a>, SystemError> {
     let Choice { selected, left_out } = choice;
     for name in selected.iter().chain(left_out) {
         match roles.get(name.as_str()) {
             None => {
-                let known = Vec::from_iter(roles.keys().copied()).join(", ");
-                return Err(format!("unknown service `{name}`; expected one of {known}"));
+                let known = roles.keys().map(ToString::to_string).collect();
+                return Err(SystemError::UnknownChoice { service: name.clone(), known });
             }
             Some(ServiceRole::Broker(_)) if left_out.contains(name) => {
-                return Err(format!("--without cannot leave out `{name}`, because the cluster replaces that broker"));
+                return Err(SystemError::BrokerLeftOut { service: name.clone() });
             }
             Some(_) if selected.contains(name) && left_out.contains(name) => {
-                return Err(format!("both --service and --without name `{name}`"));
+                return Err(SystemError::SelectedAndLeftOut { service: name.clone() });
             }
             Some(_) => {}
         }

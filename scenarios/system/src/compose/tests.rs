@@ -14,12 +14,14 @@ fn resolved(mut document: Value) -> Result<Resolved, String> {
         }
     }
     Resolved::new(document, "/shop".into(), [("TOKEN".to_owned(), "of the shell".to_owned())].into_iter().collect())
+        .map_err(|error| error.to_string())
 }
 
 fn system(document: Value, selected: &[&str], left_out: &[&str]) -> Result<(Vec<Member>, String), String> {
     let [selected, left_out] = [selected, left_out].map(|names| Vec::from_iter(names.iter().map(ToString::to_string)));
     let resolved = resolved(document)?;
-    let (members, compose) = Plan::new(&resolved, Choice { selected: &selected, left_out: &left_out })?.system(&[])?;
+    let plan = Plan::new(&resolved, Choice { selected: &selected, left_out: &left_out });
+    let (members, compose) = plan.and_then(|plan| plan.system(&[])).map_err(|error| error.to_string())?;
     let notes = Vec::from_iter(compose.differences.notes.iter().map(|note| note.text.as_str())).join(" ");
     Ok((members, format!("{notes} Limits: {}.", compose.differences.limit_memory.join(", "))))
 }
@@ -234,7 +236,9 @@ mod topics {
 
     fn topics(services: Value) -> Result<String, String> {
         let resolved = resolved(json!({ "services": services }))?;
-        let topics = Plan::new(&resolved, Choice::default())?.topics()?;
+        let topics = Plan::new(&resolved, Choice::default())
+            .and_then(|plan| plan.topics())
+            .map_err(|error| error.to_string())?;
         Ok(json!(topics).to_string().replace(['"', '{', '}'], ""))
     }
 

@@ -1,6 +1,7 @@
 //! Asks Compose for the variables of a project, so that the filter for secrets knows each of them wherever it is used.
 
 use super::program::Program;
+use crate::error::SystemError;
 use broker_types::lean::LeanMap;
 use regex_lite::Regex;
 use scenarios_program::secrets::{self, learn};
@@ -30,7 +31,7 @@ pub(super) fn of_process() -> LeanMap<String, String> {
 }
 
 /// The variables of this process, and those that the project's `.env` adds.
-pub(super) fn of_project(compose: &Program) -> Result<LeanMap<String, String>, String> {
+pub(super) fn of_project(compose: &Program) -> Result<LeanMap<String, String>, SystemError> {
     let mut all = of_process();
     let listing = compose.config(&["--environment"], "")?.text;
     let is_name = |name: &&str| {
@@ -60,9 +61,9 @@ pub(super) fn of_project(compose: &Program) -> Result<LeanMap<String, String>, S
 pub(super) fn learn_unlisted(
     compose: &Program,
     listed: &LeanMap<String, String>,
-    resolve: &dyn Fn(&Program) -> Result<Value, String>,
+    resolve: &dyn Fn(&Program) -> Result<Value, SystemError>,
     resolved: &Value,
-) -> Result<(), String> {
+) -> Result<(), SystemError> {
     let (used, _) = compose.json(&["--variables"], "")?;
     let is_unlisted = |name: &&String| listed.get(*name).is_none_or(String::is_empty) && secrets::is_secret(name, MARK);
     let names: Vec<&String> = used.as_object().into_iter().flat_map(Map::keys).filter(is_unlisted).collect();

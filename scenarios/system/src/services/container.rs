@@ -1,6 +1,7 @@
 //! A service that runs from an image: what its file says, and what the image adds.
 
 use super::mount::{Kind, Mount};
+use crate::error::ServiceError;
 use broker_types::lean::LeanMap;
 use scenarios_host::images::{Content, Image, Library, Stored, User, is_reference};
 use serde::{Deserialize, Serialize};
@@ -88,7 +89,7 @@ impl Health {
         self.start_period.saturating_add(self.interval.saturating_mul(self.retries))
     }
 
-    fn complete(&mut self, image: &Image) -> Result<(), String> {
+    fn complete(&mut self, image: &Image) -> Result<(), ServiceError> {
         let own = image.config.healthcheck.clone().unwrap_or_default();
         let times = [
             (&mut self.interval, own.interval, HEALTH_TIME),
@@ -105,30 +106,33 @@ impl Health {
         self.test = match test.split_first() {
             Some((kind, command @ [_, ..])) if kind == "CMD" => command.to_vec(),
             Some((kind, line @ [_, ..])) if kind == "CMD-SHELL" => [&["/bin/sh".into(), "-c".into()], line].concat(),
-            _ => return Err("a service waits until it is healthy, but it has no `healthcheck`".to_owned()),
+            _ => return Err(ServiceError::MissingHealthCheck),
         };
         Ok(())
     }
 }
 
-fn signal_number(given: &str) -> Result<u8, String> {
+fn signal_number(given: &str) -> Result<u8, ServiceError> {
     let name = given.to_ascii_uppercase();
     let named = SIGNALS.iter().find(|(known, _)| *known == name.trim_start_matches("SIG")).map(|(_, number)| *number);
-    let unknown = || format!("unknown stop signal `{given:.20}`; give its number in `stop_signal`");
+    let unknown = || ServiceError::UnknownSignal(given.to_owned());
     named.or(given.parse().ok()).filter(|number| (1..=64).contains(number)).ok_or_else(unknown)
 }
 
 impl Container {
-    pub(crate) fn of_image(name: &str) -> Result<Self, String> {
+    pub(crate) fn of_image(name: &str) -> Result<Self, ServiceError> {
         if !is_reference(name) {
-            return Err("`image` is not the name of an image".to_owned());
+            return Err(ServiceError::InvalidImageName);
         }
         Ok(Container { images: vec![name.to_owned()], ..Container::default() })
     }
 
-    pub fn find(&self, library: &Library) -> Result<Arc<Image>, String> {
+    pub fn find(&self, library: &Library) -> Result<Arc<Image>, ServiceError> {
         let other = |why| self.images[1..].iter().find_map(|name| library.find(name).ok()).ok_or(why);
-        library.find(&self.images[0]).or_else(other).map_err(|why| format!("image {}: {why}", self.images[0]))
+        library
+            .find(&self.images[0])
+            .or_else(other)
+            .map_err(|cause| ServiceError::ImageNotFound { image: self.images[0].clone(), cause })
     }
 
     /// Completes itself from its image. Returns the command and all variables.
@@ -137,19 +141,20 @@ impl Container {
         image: &Image,
         name: &String,
         own: &[(String, String)],
-    ) -> Result<(Vec<String>, LeanMap<String, String>), String> {
+    ) -> Result<(Vec<String>, LeanMap<String, String>), ServiceError> {
         let config = image.config.clone();
         // An entry point of the service also drops the command of the image.
         let arguments = self.command.clone().or(if self.entrypoint.is_some() { None } else { config.cmd });
         let command =
             [self.entrypoint.clone().or(config.entrypoint), arguments].map(Option::unwrap_or_default).concat();
         if command.is_empty() {
-            return Err("neither it nor its image has a command".to_owned());
+            return Err(ServiceError::NoCommandInImage);
         }
 
-        let mut user = image.user(&self.user.clone().or(config.user).unwrap_or_default())?;
+        let mut user =
+            image.user(&self.user.clone().or(config.user).unwrap_or_default()).map_err(ServiceError::ImageContent)?;
         for group in &self.groups {
-            user.groups.push(image.group(group)?);
+            user.groups.push(image.group(group).map_err(ServiceError::ImageContent)?);
         }
         let hostname = self.hostname.as_ref().unwrap_or(name);
         let defaults = [("PATH", PATH), ("HOME", user.home.as_str()), ("HOSTNAME", hostname.as_str())];
@@ -157,7 +162,11 @@ impl Container {
         let variables = defaults.into_iter().chain(of_image).map(|(name, value)| (name.to_owned(), value.to_owned()));
         let variables: LeanMap<_, _> = variables.chain(own.iter().cloned()).collect();
 
-        self.folder = Some(image.resolve(&self.folder.clone().or(config.working_dir).unwrap_or_default())?);
+        self.folder = Some(
+            image
+                .resolve(&self.folder.clone().or(config.working_dir).unwrap_or_default())
+                .map_err(ServiceError::ImageContent)?,
+        );
         self.mounts.iter_mut().try_for_each(|mount| mount.resolve(image))?;
         for path in config.volumes.unwrap_or_default().into_keys() {
             let mut volume = Mount::new(path, Kind::volume(None, true));

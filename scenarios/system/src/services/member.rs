@@ -65,7 +65,7 @@ pub enum Peer {
 }
 
 /// A server in the container of a broker, which the simulated cluster does not replace.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MissingServer {
     pub host: String,
     pub port: u16,

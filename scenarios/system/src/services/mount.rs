@@ -1,5 +1,6 @@
 //! A mount of a container.
 
+use crate::error::ServiceError;
 use scenarios_host::images::{Access, Content, Image};
 use serde::{Deserialize, Serialize};
 use sim_guest::Storage;
@@ -44,12 +45,12 @@ impl Mount {
     }
 
     /// Follows the image's links in the target, and takes the defaults that depend on the image.
-    pub fn resolve(&mut self, image: &Image) -> Result<(), String> {
-        self.target = image.resolve(&self.target.to_string_lossy())?.into();
+    pub fn resolve(&mut self, image: &Image) -> Result<(), ServiceError> {
+        self.target = image.resolve(&self.target.to_string_lossy()).map_err(ServiceError::ImageContent)?.into();
         if let Kind::Memory { mode: mode @ None, .. } = &mut self.kind {
             *mode = image.mode_of(&self.target);
         }
-        self.target.parent().map(drop).ok_or_else(|| "it mounts a volume at /".to_owned())
+        self.target.parent().map(drop).ok_or(ServiceError::MountAtRoot)
     }
 
     /// Whether its files outlive their container.

@@ -1,5 +1,6 @@
 //! What the calls of Kafka's tools do to the topics of a cluster.
 
+use crate::error::JobError;
 use scenarios_file::CreatedTopic;
 
 /// Tools that only wait or report, and the scripts that start a broker.
@@ -21,7 +22,7 @@ const SWITCHES: &str = "--create --alter --delete --if-not-exists --if-exists --
 const WITHOUT_SETTING: &str = "--bootstrap-server --zookeeper --command-config --brokers -X --user --password \
     --sasl-mechanism --entity-type --entity-name --topic";
 /// As in a scenario file.
-const MAX_PARTITIONS: u32 = 1000;
+pub(crate) const MAX_PARTITIONS: u32 = 1000;
 
 /// In the order of their creation.
 #[derive(Clone, Default)]
@@ -64,7 +65,7 @@ impl<'a> Arguments<'a> {
         self.value(switch).is_some()
     }
 
-    fn configure(&self, topic: &mut CreatedTopic) -> Result<(), String> {
+    fn configure(&self, topic: &mut CreatedTopic) -> Result<(), JobError> {
         for &(flag, value) in &self.flags {
             match flag {
                 "--partitions" | "-p" => topic.partitions = count(value, MAX_PARTITIONS)?,
@@ -78,7 +79,7 @@ impl<'a> Arguments<'a> {
                     settings(value).try_for_each(|setting| set(topic, &setting.replace(['[', ']'], "")))?;
                 }
                 _ if is_among(WITHOUT_SETTING, flag) || is_among(SWITCHES, flag) => {}
-                _ => return Err(format!("it passes the unknown flag {flag:.40} for a topic")),
+                _ => return Err(JobError::UnknownFlag(flag.to_string())),
             }
         }
         Ok(())
@@ -94,19 +95,19 @@ fn settings(list: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-fn set(topic: &mut CreatedTopic, setting: &str) -> Result<(), String> {
-    let (key, value) = setting.split_once('=').ok_or("a setting of a topic has no value")?;
+fn set(topic: &mut CreatedTopic, setting: &str) -> Result<(), JobError> {
+    let (key, value) = setting.split_once('=').ok_or(JobError::SettingWithoutValue)?;
     topic
         .set(key.trim(), value.trim())
-        .map_err(|why| format!("it gives {} a setting that a run lacks: {why}", topic.name))
+        .map_err(|cause| JobError::UnsupportedSetting { topic: topic.name.clone(), cause })
 }
 
 /// `None` for -1, which stands for the cluster's default.
-fn count(text: &str, most: u32) -> Result<Option<u32>, String> {
+fn count(text: &str, most: u32) -> Result<Option<u32>, JobError> {
     match text.parse() {
         _ if text == "-1" => Ok(None),
         Ok(count) if (1..=most).contains(&count) => Ok(Some(count)),
-        _ => Err(format!("`{text:.20}` is not a number of replicas, or of 1 to {MAX_PARTITIONS} partitions")),
+        _ => Err(JobError::InvalidCount(text.to_owned())),
     }
 }
 
@@ -115,7 +116,7 @@ impl Topics {
     ///
     /// # Errors
     /// Why the effect of the call is unknown, as a clause.
-    pub(super) fn apply(&mut self, call: &[String]) -> Result<(), String> {
+    pub(super) fn apply(&mut self, call: &[String]) -> Result<(), JobError> {
         let Some((program, words)) = call.split_first() else { return Ok(()) };
         let program = program.trim_end_matches(".sh");
         let arguments = Arguments::parse(words);
@@ -143,15 +144,15 @@ impl Topics {
                 names.iter().try_for_each(|name| self.alter(name, &arguments))
             }
             _ if is_among(WITHOUT_EFFECT, program) || QUERIES.iter().any(is_query) => Ok(()),
-            _ => Err(format!("it runs `{program:.60}`, which does more than create topics")),
+            _ => Err(JobError::OtherProgram(program.to_string())),
         }
     }
 
     /// Adds the entries of `KAFKA_CREATE_TOPICS`, such as `stock:3:1:compact`.
-    pub(super) fn add_listed(&mut self, list: &str, separator: &str) -> Result<(), String> {
+    pub(super) fn add_listed(&mut self, list: &str, separator: &str) -> Result<(), JobError> {
         for entry in list.split(separator).map(str::trim).filter(|entry| !entry.is_empty()) {
             let [name, partitions, replicas, ref policy @ ..] = Vec::from_iter(entry.splitn(4, ':'))[..] else {
-                return Err("an entry of KAFKA_CREATE_TOPICS is not NAME:PARTITIONS:REPLICAS".to_owned());
+                return Err(JobError::InvalidTopicList);
             };
             self.create(name, |topic| {
                 topic.partitions = count(partitions, MAX_PARTITIONS)?;
@@ -166,11 +167,11 @@ impl Topics {
     fn create(
         &mut self,
         name: &str,
-        configure: impl Fn(&mut CreatedTopic) -> Result<(), String>,
-    ) -> Result<(), String> {
+        configure: impl Fn(&mut CreatedTopic) -> Result<(), JobError>,
+    ) -> Result<(), JobError> {
         let is_allowed = |char: char| char.is_ascii_alphanumeric() || "._-".contains(char);
         if !(1..=249).contains(&name.len()) || !name.chars().all(is_allowed) || name.starts_with("__consumer_") {
-            return Err(format!("it creates a topic with the invalid name `{name:.60}`"));
+            return Err(JobError::InvalidTopicName(name.to_owned()));
         }
         let mut topic = CreatedTopic::new(name);
         configure(&mut topic)?;
@@ -180,8 +181,8 @@ impl Topics {
         Ok(())
     }
 
-    fn alter(&mut self, name: &str, arguments: &Arguments<'_>) -> Result<(), String> {
+    fn alter(&mut self, name: &str, arguments: &Arguments<'_>) -> Result<(), JobError> {
         let topic = self.all.iter_mut().find(|topic| topic.name == name);
-        arguments.configure(topic.ok_or_else(|| format!("it changes the topic {name:.60}, which no job creates"))?)
+        arguments.configure(topic.ok_or_else(|| JobError::UnknownTopic(name.to_owned()))?)
     }
 }

@@ -3,11 +3,12 @@
 //! A job's script runs in a simulation of its own, with this machine's shell. Kafka's tools are replaced by a stand-in
 //! that only reports its arguments, so loops, variables and mounted scripts work without the job's image.
 
-mod calls;
+pub(crate) mod calls;
 mod files;
 mod simulation;
 
 use super::resolve::Resolved;
+use crate::error::JobError;
 use calls::Topics;
 use scenarios_file::compose::Service;
 use scenarios_file::{BrokerService, CreatedTopic};
@@ -41,8 +42,8 @@ impl CreatedTopics {
     /// Adds the effect of a job. After an error, nothing of it is added.
     ///
     /// # Errors
-    /// Why the effect is unknown, as a clause.
-    pub(super) fn add_job(&mut self, resolved: &Resolved, service: &Service) -> Result<(), String> {
+    /// Why the effect is unknown.
+    pub(super) fn add_job(&mut self, resolved: &Resolved, service: &Service) -> Result<(), JobError> {
         self.add_command(resolved, service, command_of(service))
     }
 
@@ -52,7 +53,7 @@ impl CreatedTopics {
         resolved: &Resolved,
         service: &Service,
         broker: &BrokerService,
-    ) -> Result<(), String> {
+    ) -> Result<(), JobError> {
         let variable = |wanted: &str| service.environment.get(wanted).and_then(Option::as_deref);
         if let Some(list) = variable("KAFKA_CREATE_TOPICS").filter(|list| broker.creates_topics && !list.is_empty()) {
             self.0.add_listed(list, variable("KAFKA_CREATE_TOPICS_SEPARATOR").unwrap_or(","))?;
@@ -69,7 +70,7 @@ impl CreatedTopics {
         commands.into_iter().try_for_each(|command| self.add_command(resolved, service, command))
     }
 
-    fn add_command(&mut self, resolved: &Resolved, service: &Service, command: Vec<String>) -> Result<(), String> {
+    fn add_command(&mut self, resolved: &Resolved, service: &Service, command: Vec<String>) -> Result<(), JobError> {
         let mut topics = self.0.clone();
         let existing = topics.all.iter().map(|topic| topic.name.clone()).collect();
         simulation::calls(resolved, service, command, existing)?.iter().try_for_each(|call| topics.apply(call))?;

@@ -5,6 +5,7 @@ use super::files::JobFiles;
 use crate::Exit;
 use crate::compose::mounts::mounts;
 use crate::compose::resolve::Resolved;
+use crate::error::JobError;
 use crate::processes::environment::read_disk;
 use crate::processes::process::keep_end;
 use crate::services::mount::Kind;
@@ -137,41 +138,38 @@ pub(super) fn calls(
     service: &Service,
     command: Vec<String>,
     topics: Vec<String>,
-) -> Result<Vec<Vec<String>>, String> {
+) -> Result<Vec<Vec<String>>, JobError> {
     let mounts = mounts(resolved, service)?;
     let program = program(resolved, service, command, topics);
     let contents = mounts.iter().map(|mount| (mount.target.clone(), mount.content(&resolved.folder))).collect();
     let files = JobFiles::new(contents, program.folder.clone());
     let config = sim::Config { poll_limit: None, time_limit: None, ..sim::Config::default() };
     let outcome = sim::run(0, config, |world| watch(world, program, files)).finished();
-    let (record, is_busy, written) = outcome.ok_or("its simulation has stopped")?;
+    let (record, is_busy, written) = outcome.ok_or(JobError::Stopped)?;
 
     let output = String::from_utf8_lossy(&record.output);
-    let quoted = |line: &str| format!(" ({:.200})", scenarios_program::secrets::known().hide_all(line.trim()));
+    let quoted = |line: &str| scenarios_program::secrets::known().hide_all(line.trim()).into_owned();
     let is_kept = |path: &&Path| {
         let has_it = |target: &PathBuf| path.starts_with(target);
         mounts.iter().any(|mount| matches!(mount.kind, Kind::Bind(_) | Kind::Volume { .. }) && has_it(&mount.target))
     };
     let why = match &record.end {
-        _ if let Some(notice) = &record.refused => notice.to_string(),
+        _ if let Some(notice) = &record.refused => JobError::Refused(notice.clone()),
         _ if let Some(line) = output.lines().find(|line| line.contains("No such file")) => {
-            format!("it needs a file of its image{}", quoted(line))
+            JobError::NeedsFile { line: quoted(line) }
         }
-        _ if let Some(path) = written.iter().map(PathBuf::as_path).find(is_kept) => {
-            format!("it writes {}", path.display())
-        }
-        _ if is_busy || record.call_bytes > MAX_CALL_BYTES => "it keeps calling tools".to_owned(),
+        _ if let Some(path) = written.iter().map(PathBuf::as_path).find(is_kept) => JobError::Writes(path.to_owned()),
+        _ if is_busy || record.call_bytes > MAX_CALL_BYTES => JobError::NeverEnds,
         None | Some(End::Exited(0)) => {
             let words =
                 |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).split_terminator('\0').map(Into::into).collect();
             return Ok(record.calls.values().map(words).collect());
         }
         Some(End::Exited(code)) => {
-            let last = output.lines().next_back().map(quoted).unwrap_or_default();
-            format!("it {} without a real cluster{last}", Exit::Code((*code).into()).phrase())
+            JobError::Fails { exit: Exit::Code((*code).into()), last_line: output.lines().next_back().map(quoted) }
         }
-        Some(End::Failed(failure)) => failure.to_string(),
-        Some(End::Signaled(_) | End::Frozen) => "it was ended by a signal".to_owned(),
+        Some(End::Failed(failure)) => JobError::NotSimulated(failure.clone()),
+        Some(End::Signaled(_) | End::Frozen) => JobError::Signaled,
     };
     Err(why)
 }
