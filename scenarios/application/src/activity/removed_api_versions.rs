@@ -49,7 +49,7 @@ impl OldVersions {
     ///
     /// Any other refusal is a remark if the user's cluster refuses the request too, and otherwise prevents a pass.
     pub(crate) fn report(&self, is_simulated: bool, judged: &mut Judged) {
-        let mode = if is_simulated { "" } else { "trial hunt --simulated " };
+        let mode = if is_simulated { "" } else { "trial hunt " };
         for (api, version) in &self.refused {
             let refusal = format!(
                 "A client sent {} v{version}, which Kafka 4 refuses; upgrade the client, or try {mode}--kafka 3.9.1.",
