@@ -93,7 +93,8 @@ impl Deployment {
         if !self.members.iter().any(has_setup) {
             return Ok(());
         }
-        let (mut config, deployment) = (sim::Config::default(), Deployment { machine: machine.fork(), ..self.clone() });
+        let mut config = sim::Config::default();
+        let deployment = Deployment { machine: machine.fork(), ..self.clone() };
         let longest = self.members.iter().map(|member| STOP_TIME + SETUP_TIME * u32::from(has_setup(member)));
         config.clock.start.0 = date.of_setup(longest.sum());
         (config.poll_limit, config.time_limit) = (None, None);

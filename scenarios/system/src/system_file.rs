@@ -159,7 +159,8 @@ fn flag(key: String, value: Value) -> Result<(String, Vec<String>), SystemError>
 
 pub(crate) fn host_and_port(text: &str) -> Result<(String, u16), AddressError> {
     let (host, port) = text.trim().split_once(':').ok_or(AddressError::Invalid)?;
-    let (host, port) = (host.to_ascii_lowercase(), port.parse::<NonZeroU16>().or(Err(AddressError::Invalid))?.get());
+    let host = host.to_ascii_lowercase();
+    let port = port.parse::<NonZeroU16>().or(Err(AddressError::Invalid))?.get();
     if !(1..=253).contains(&host.len())
         || !host.chars().all(|char| char.is_ascii_alphanumeric() || "._-".contains(char))
     {

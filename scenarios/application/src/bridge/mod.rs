@@ -77,8 +77,8 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, c
     }
     let start = world.now();
     clients.activity().has_workloads = scene.shared.mailbox(|mailbox| !mailbox.scenario.workloads.is_empty());
-
-    let (commands, goal) = (Commands::new(clients.members(), &clients.plan, start), &clients.plan.goal);
+    let commands = Commands::new(clients.members(), &clients.plan, start);
+    let goal = &clients.plan.goal;
     let completion = completion::machine(&clients);
     if completion.is_some() {
         clients.activity().first_offsets = scene.shared.view(|view| FirstOffsets::new(goal, view, commands.count()));
@@ -113,7 +113,8 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, c
     }
     std::mem::take(&mut bridge.links).into_values().for_each(|link| link.close(&bridge.around));
 
-    let (mut activity, scene) = (clients.activity(), &bridge.around.scene);
+    let mut activity = clients.activity();
+    let scene = &bridge.around.scene;
     activity.backlog = bridge.backlog;
     bridge.commands.finish(&mut activity);
     activity.profile.groups_without_commits = scene.shared.view(|view| activity.first_offsets.finish(view));
@@ -211,7 +212,8 @@ impl Bridge {
         let scene = &self.around.scene;
         scene.recorder.wire(|wire| wire.process_ended(index, scene.now()));
 
-        let (now, mut activity) = (self.around.world.now(), self.around.clients.activity());
+        let now = self.around.world.now();
+        let mut activity = self.around.clients.activity();
         activity.processes.assertions.close(index, moment(now));
         if index == self.commands.count() {
             let may_restart =
@@ -382,7 +384,8 @@ impl Bridge {
         if !clients.plan.goal.has_check_process() {
             return (has_caught_up && clients.plan.has_command).then_some(Stop::CaughtUp);
         }
-        let (is_done, mut activity) = (has_caught_up || self.commands.ending().is_some(), clients.activity());
+        let is_done = has_caught_up || self.commands.ending().is_some();
+        let mut activity = clients.activity();
         if is_done && activity.unfed > 0 {
             self.check.cancel(&mut self.outputs);
         }

@@ -163,8 +163,8 @@ impl Driver<'_> {
 
     /// Adds a line about a service to the story.
     fn note(&self, instance: usize, what: &str, is_routine: bool) {
-        let (member, mut activity) =
-            (&self.application.deployment.members[instance], self.bridge.around.clients.activity());
+        let member = &self.application.deployment.members[instance];
+        let mut activity = self.bridge.around.clients.activity();
         if member.service.is_some()
             && !activity.processes.notices.is_over
             && activity.processes.events.len() < MAX_EVENTS

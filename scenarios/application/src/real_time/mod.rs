@@ -137,7 +137,9 @@ pub fn serve(
         let activity = std::mem::take(&mut *clients.activity());
 
         // The recording has no output, so the judge has not seen it.
-        if let Some(file) = log_file.as_ref().filter(|_| clients.has_failed_at_start(&activity)) {
+        if let Some(file) = &log_file
+            && clients.has_failed_at_start(&activity)
+        {
             let output = process::read_end(file.path(), MAX_CHECK_OUTPUT);
             let output = String::from_utf8_lossy(&output);
             let output = scenarios_system::log::printed_output::plain_text(&output);

@@ -126,7 +126,8 @@ impl Guests {
     /// The index of a member that cannot start, and why.
     pub(super) async fn new(around: &Surroundings, application: &Application) -> Result<Self, (usize, String)> {
         let Application { deployment, options, .. } = application;
-        let (members, ports) = (&deployment.members, &around.clients.plan.ports);
+        let members = &deployment.members;
+        let ports = &around.clients.plan.ports;
         let hosts: Vec<HostId> =
             around.scene.shared.mailbox(|mailbox| mailbox.instances.iter().map(|one| one.host).collect());
         let mut output = Printing::new(members);
@@ -296,7 +297,8 @@ impl Guests {
             ),
             signals: signals.insert(Signals::default()).clone(),
         };
-        let (program, mailbox) = (program.clone(), self.mailbox.clone());
+        let program = program.clone();
+        let mailbox = self.mailbox.clone();
         let task = async move {
             let end = process.run(&program).await;
             mailbox.post(|mail| mail.ends.push((index, end)));

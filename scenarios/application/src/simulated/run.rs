@@ -90,20 +90,17 @@ pub fn run(
     let log = activity.processes.output.finish(&mut guests);
     report.run.guests = Some(guests);
 
+    let service = |index: usize| application.deployment.members[index].service.clone();
     let mut conversations = Conversations::new();
     for (ends, counts) in &activity.processes.conversations {
-        let (Some(client), Some(server)) =
-            (&application.deployment.members[ends.0].service, &application.deployment.members[ends.1].service)
-        else {
-            continue;
-        };
+        let Some((client, server)) = service(ends.0).zip(service(ends.1)) else { continue };
         let (sums, counts) = (
-            conversations.entry((client.clone(), server.clone())).or_default(),
+            conversations.entry((client, server)).or_default(),
             activity.busy_conversations.get(ends).unwrap_or(counts),
         );
         *sums = [sums[0] + counts[0], sums[1] + counts[1]];
     }
-    let service = |index: usize| application.deployment.members[index].service.clone();
+
     let of_http = activity
         .processes
         .http_conversations

@@ -192,7 +192,7 @@ mod tests {
                 true,
             ),
             (
-                json!({ "feed": { "input": "in" }, "follows_input": true, "guarantee": "ExactlyOnce", "has_check": true }),
+                json!({ "feed": {}, "follows_input": true, "guarantee": "ExactlyOnce", "has_check": true }),
                 Some(ResultCheck::Destinations(Destinations { guarantee: Some(guarantee), expected: None })),
                 false,
             ),

@@ -21,7 +21,7 @@ impl ResultCheck {
             }
             ResultCheck::Destinations(check) => match check.expected {
                 Some(Ok(_)) => vec![RESULTS_COMPLETE],
-                // A fault-free run has nothing to compare with. After an error, the verdict reports an unchecked result.
+                // A fault-free run has nothing to compare with. After an error, the result is reported as unchecked.
                 None | Some(Err(_)) => Vec::new(),
             },
             ResultCheck::SameResult(check) => Vec::from_iter(check.reference.as_ref().map(|_| SAME_RESULT)),

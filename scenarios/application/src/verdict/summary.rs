@@ -83,8 +83,9 @@ impl ExternalClients {
         let Some(ending) = &activity.ending.clone() else { return judged };
 
         // How the run has ended decides how much of the result is due.
-        let (failed, gap, notices) =
-            (self.failure(&activity, ending), self.gap(&activity, ending), &activity.processes.notices);
+        let failed = self.failure(&activity, ending);
+        let gap = self.gap(&activity, ending);
+        let notices = &activity.processes.notices;
         let due = match ending {
             _ if notices.failure.is_some() || activity.unfed > 0 => Due::None,
             Ending::Stopped(Stop::CaughtUp) => Due::Committed,
@@ -258,7 +259,9 @@ impl ExternalClients {
 
     /// Why the run cannot pass, whatever its checks find.
     fn gap(&self, activity: &Activity, ending: &Ending) -> Option<String> {
-        let (notices, goal, has_command) = (&activity.processes.notices, &self.plan.goal, self.plan.has_command);
+        let notices = &activity.processes.notices;
+        let goal = &self.plan.goal;
+        let has_command = self.plan.has_command;
         let of_input = |count: usize| format!("{} of the input", counted(count as u64, "record"));
         Some(match ending {
             _ if let Some(failure) = &notices.failure => failure.to_string(),
@@ -297,7 +300,8 @@ impl ExternalClients {
         is_excused: bool,
         judged: &mut Judged,
     ) {
-        let (notices, has_exited) = (&activity.processes.notices, matches!(activity.ending, Some(Ending::Exited(_))));
+        let notices = &activity.processes.notices;
+        let has_exited = matches!(activity.ending, Some(Ending::Exited(_)));
         let is_unjudged = is_excused || notices.failure.is_some();
         let unheard = match (&activity.ending, activity.has_connected) {
             _ if is_unjudged || !activity.clients.is_empty() || self.is_system() && has_exited => None,

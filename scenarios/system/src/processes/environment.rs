@@ -38,7 +38,8 @@ pub fn program(
     ports: &[u16],
     listener: Option<&TestListener>,
 ) -> Program {
-    let (member, folder) = (&deployment.members[index], Path::new(&deployment.folder));
+    let member = &deployment.members[index];
+    let folder = Path::new(&deployment.folder);
     let servers: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
     let mut own = vec![
         ("KAFKA_BOOTSTRAP_SERVERS", servers.join(",")),

@@ -124,7 +124,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// SIGKILL ends the guest but not its host, so that its last requests still arrive, as they do from a kernel's buffers.
+    /// SIGKILL ends the guest but not its host, so its last requests still arrive, as from a kernel's buffers.
     pub async fn run(&mut self, program: &Program) -> End {
         let (env, signals) = (self.env.clone(), self.signals.clone());
         let mut guest = Box::pin(sim_guest::run(env, program, self));
@@ -229,7 +229,8 @@ impl sim_guest::Host for Process {
         self.world.record(self.host, DIGEST, &hash.to_le_bytes());
     }
 
-    /// A step `full-disk`, or a disk below `--max-size`, is a test of the command. Any other full disk is a limit of the simulation.
+    /// A step `full-disk`, or a disk below `--max-size`, is a test of the command. Any other full disk is a limit
+    /// of the simulation.
     fn lacked_space(&mut self) {
         let is_filled =
             |(_, fault): &(_, Fault)| matches!(fault, Fault::Disk(host, DiskFault::Full) if *host == self.host);

@@ -68,7 +68,8 @@ impl Copies {
         (due, doubt, wall_ms): (Due, Option<&'static str>, i64),
         out: &mut Judged,
     ) -> Option<Shortfall> {
-        let (input, output) = (&feed.input, subject(&self.outputs));
+        let input = &feed.input;
+        let output = subject(&self.outputs);
         let Traces { wanted, keys: traces, aborted, keeps_values, has_unexplained_values, may_hide_loss } =
             feed.traces(self, seen, activity, wall_ms);
         if wanted.is_empty() {
@@ -189,8 +190,9 @@ impl Case<'_> {
     }
 
     fn complete(&self, is_due: &dyn Fn(usize) -> bool, hint: Option<&str>, out: &mut Judged) {
-        let (input, output, mut check) =
-            (&self.feed.input, subject(&self.copies.outputs), CheckResult::new("copies-complete"));
+        let input = &self.feed.input;
+        let output = subject(&self.copies.outputs);
+        let mut check = CheckResult::new("copies-complete");
         let overdue = |trace: &KeyTrace<'_>| trace.missing.iter().filter(|index| is_due(**index)).count();
         let (count, mut cases) = (self.sum(&overdue), self.traces.iter().filter(|trace| overdue(trace) > 0));
         check.opportunity((self.wanted.len() - self.sum(&|trace| trace.missing.len()) + count) as u64);
@@ -248,7 +250,9 @@ impl Case<'_> {
     }
 
     fn once(&self, out: &mut Judged) {
-        let (input, output, count) = (&self.feed.input, subject(&self.copies.outputs), self.doubled());
+        let input = &self.feed.input;
+        let output = subject(&self.copies.outputs);
+        let count = self.doubled();
         let what = format!("{output} has {} of {input} more than once", self.share(count));
         let is_of_cluster = self.traces.iter().any(KeyTrace::was_stored_twice);
         if count > 0 && !is_of_cluster {
@@ -279,8 +283,9 @@ impl Case<'_> {
     }
 
     fn committed(&self, aborted: &KeyTrace<'_>, reads_uncommitted: bool, out: &mut Judged) {
-        let (input, output, mut check) =
-            (&self.feed.input, subject(&self.copies.outputs), CheckResult::new("copies-committed"));
+        let input = &self.feed.input;
+        let output = subject(&self.copies.outputs);
+        let mut check = CheckResult::new("copies-committed");
         let how = "It fetched with read_uncommitted; set isolation.level=read_committed";
         check.opportunity(1);
         if !aborted.found.is_empty() {

@@ -25,7 +25,8 @@ impl Feed {
 
     /// Why no copy may have arrived.
     pub(crate) fn hint(&self, outputs: &[String], seen: &Seen<'_>, activity: &Activity) -> Option<String> {
-        let (input, output) = (&self.input, subject(outputs));
+        let input = &self.input;
+        let output = subject(outputs);
         let mut firsts = LeanMap::<TopicIdPartition, &Poll>::new();
         self.polls(seen).for_each(|poll| _ = firsts.entry(poll.partition).or_insert(poll));
         let is_at_end =

@@ -50,7 +50,7 @@ impl<'a> Plan<'a> {
         // Each host with its service. Our broker is not a guest, so it has only files.
         let members = application
             .iter()
-            .flat_map(|one| &one.deployment.members)
+            .flat_map(|application| &application.deployment.members)
             .map(|member| (member.name.clone(), member.service.clone()));
         let has_nodes = has_kafka || !args.needs_guests() || args.on.is_empty();
         let nodes = scenario.cluster.node_ids().filter(|_| has_nodes).map(|node| (node_name(node), None));
