@@ -6,7 +6,7 @@ use super::failing_runs::{keep_failures, keep_worst_runs};
 use super::shard::{Call, Header, Writer};
 use super::{Keeping, Output, Results, Source, Summary, interruption, out_folder, watch_signals};
 use crate::baseline::KnownFailures;
-use crate::plan::{Identity, Kind, Plan};
+use crate::plan::{EmptyShard, Failures, FirstRun, Identity, Plan, WorstRuns};
 use crate::record::Record;
 use checker::{RequirementKind, Requirements};
 use reports::text::counted;
@@ -104,10 +104,11 @@ impl Campaign {
         if !results.is_interrupted {
             report.require(results.missing_runs(self.options.time.is_some()));
         }
-        if let Some(keeping) = &keeping
-            && plan.kind() == Kind::Explore
-        {
-            errors.extend(keep_worst_runs(&mut report, &*self.source, keeping.dir));
+        if let Some(keeping) = &keeping {
+            match plan.properties().worst_runs {
+                WorstRuns::Kept => errors.extend(keep_worst_runs(&mut report, &*self.source, keeping.dir)),
+                WorstRuns::Discarded => {}
+            }
         }
         match self.source.finish() {
             Ok(sentence) => report.remarks.extend(sentence),
@@ -118,7 +119,7 @@ impl Campaign {
             }
         }
 
-        let page = self.folder(&plan).map(|dir| dir.join(self.page_name(&plan)));
+        let page = self.folder(&plan).map(|dir| dir.join(plan.page_name()));
         let requirements = results.publish(report, page.as_deref(), self.options.output, &mut errors);
         Error::if_any(errors).map(|()| requirements)
     }
@@ -126,31 +127,22 @@ impl Campaign {
     /// The folder for the page and the failing runs.
     fn folder(&self, plan: &Identity) -> Option<&Path> {
         let out = self.options.out.as_deref();
-        match plan.kind() {
-            // No name and seed repeat the run of a hunt, so even a quiet hunt needs its files.
-            Kind::Hunt => Some(out_folder(out)),
-            // The failures of a test of fixes are its measurements.
-            Kind::Fixes => None,
-            Kind::Explore | Kind::Verify => self.options.output.folder(out),
-        }
-    }
-
-    fn page_name(&self, plan: &Identity) -> String {
-        match (plan.kind(), plan.shard) {
-            (Kind::Verify, _) => "verify.html".to_owned(),
-            // Shards can share their folder.
-            (_, (shard, of @ 2..)) => format!("shard-{shard}-of-{of}.html"),
-            (Kind::Hunt, _) => "hunt.html".to_owned(),
-            _ => format!("campaign-{:016x}.html", plan.campaign),
+        match plan.properties().failures {
+            Failures::Kept => self.options.output.folder(out),
+            Failures::AlwaysKept => Some(out_folder(out)),
+            Failures::Measured => None,
         }
     }
 
     /// Opens the shard, takes its stored runs, and announces the campaign.
     fn begin(&self, plan: &Identity) -> Result<Recorder> {
         let CampaignOptions { out, output, .. } = &self.options;
-        let needs_no_run = plan.demands.as_ref().is_some_and(|demands| demands.is_unchanged);
-        // The fault-free run, which each shard of a hunt has, is no reason to start one.
-        let is_empty = plan.kind() != Kind::Verify && self.plan.own_runs() == Some(0);
+        let needs_no_run = plan.kind.demands().is_some_and(|demands| demands.is_unchanged);
+        let is_empty = match plan.properties().empty_shard {
+            // The fault-free run, which each shard of a hunt has, is no reason to start one.
+            EmptyShard::Refused => self.plan.own_runs() == Some(0),
+            EmptyShard::Accepted => false,
+        };
         if is_empty || self.options.time == Some(Duration::ZERO) {
             return Err(Error::NothingSelected("nothing to run: this shard has no runs".to_owned()));
         }
@@ -161,7 +153,6 @@ impl Campaign {
 
         watch_signals();
         let mut results = Results::new(plan.clone(), out_folder(out.as_deref()));
-        results.run_self_tests();
         let shard = self.options.saves_shard.then(|| self.open_shard(plan, &mut results)).transpose()?;
 
         if !output.quiet && !needs_no_run {
@@ -184,8 +175,10 @@ impl Campaign {
 
         let mut errors = Vec::new();
         let shard = Writer::open(out_folder(self.options.out.as_deref()), &header, &call, &mut |mut record| {
-            // Each start of a hunt repeats its fault-free run.
-            let is_repeated = plan.kind() == Kind::Hunt && record.k == 0;
+            let is_repeated = match plan.properties().first_run {
+                FirstRun::Ordinary => false,
+                FirstRun::Precondition => record.k == 0,
+            };
             if !is_repeated && !results.summary.finished.contains(&record.k) {
                 errors.extend(results.add(&mut record).err());
                 self.source.resume(&record);
@@ -212,7 +205,7 @@ impl Campaign {
 
     /// Does the runs until the campaign is complete, its time is over, or a signal arrives.
     fn execute(&self, plan: &Identity, recorder: &mut Recorder) -> Result<()> {
-        if recorder.results.has_failed_self_test() {
+        if !recorder.results.run_self_tests() {
             return Ok(());
         }
         let mut status = Status::new(self.options.output.progress, plan.own_runs(), self.options.time);
@@ -232,8 +225,10 @@ impl Campaign {
                 return Ok(());
             }
             let record = executor.record(0, &spec, run, real_time() - begun);
-            // If an application fails on a healthy cluster, each fault would seem to cause that failure.
-            let ends_campaign = plan.kind() == Kind::Hunt && record.is_open_failure();
+            let ends_campaign = match plan.properties().first_run {
+                FirstRun::Ordinary => false,
+                FirstRun::Precondition => record.is_open_failure(),
+            };
             if plan.has_run(0) && !recorder.results.summary.finished.contains(&0) {
                 recorder.add(record)?;
             }
@@ -276,8 +271,9 @@ impl Campaign {
                 Ok(_) if result.is_err() => {}
                 Ok(Err(error)) => result = Err(Error::machine(error)),
                 Ok(Ok(Some(record))) => {
-                    if plan.kind() != Kind::Fixes {
-                        status.announce(&record, &recorder.results.summary);
+                    match plan.properties().failures {
+                        Failures::Kept | Failures::AlwaysKept => status.announce(&record, &recorder.results.summary),
+                        Failures::Measured => {}
                     }
                     result = recorder.add(record);
                 }

@@ -1,5 +1,5 @@
 use super::*;
-use crate::plan::{Identity, Named, Plan, interleaved, seed_of};
+use crate::plan::{Identity, Kind, Named, Plan, interleaved, seed_of};
 use crate::record::determinism::Compared;
 use crate::record::{Done, Ending, Record};
 use broker_types::lean::{LeanMap, LeanSet};
@@ -64,7 +64,7 @@ fn every_run_belongs_to_exactly_one_shard() {
 
 #[test]
 fn a_shard_of_a_hunt_can_have_a_fault_free_run_in_the_place_of_another() {
-    let hunt = Identity { is_hunt: true, ..plan(10, (1, 2)).identity() };
+    let hunt = Identity { kind: Kind::Hunt, ..plan(10, (1, 2)).identity() };
     let allows = |plan: &Identity, seed_index| plan.allows_seed(3, seed_of(7, seed_index));
     assert_eq!([3, 0, 5].map(|index| allows(&hunt, index)), [true, true, false]);
     assert!(!allows(&plan(10, (1, 2)).identity(), 0));

@@ -3,11 +3,14 @@
 pub mod declared;
 mod demands;
 mod fixes;
+mod kind;
 
 pub use demands::Demands;
 pub(crate) use demands::Part;
 pub(crate) use fixes::TestedFix;
 pub use fixes::TestedFixes;
+pub use kind::Kind;
+pub(crate) use kind::{EmptyShard, Failures, Faults, Fingerprints, FirstRun, Page, Properties, WorstRuns};
 
 use crate::swarm;
 use broker_types::lean::LeanMap;
@@ -147,78 +150,71 @@ pub struct Identity {
     pub needs_each: bool,
     #[serde(default, skip_serializing_if = "Requirements::is_empty")]
     pub declared: Requirements,
-    /// Its faults are drawn for an application, and each of its shards has run 0.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_hunt: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_only_storms: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changed_places: Vec<reports::changes::Place>,
-    /// Only `trial verify` has them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub demands: Option<Demands>,
-    /// Only `trial explain --cures` has them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fixes: Option<TestedFixes>,
-}
-
-/// The command that has planned a campaign.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
-    Explore,
-    Hunt,
-    Verify,
-    Fixes,
-}
-
-impl Kind {
-    pub(crate) fn command(self) -> &'static str {
-        match self {
-            Kind::Explore => "explore",
-            Kind::Hunt => "hunt",
-            Kind::Verify => "verify",
-            Kind::Fixes => "explain --cures",
-        }
-    }
+    #[serde(flatten)]
+    pub kind: Kind,
 }
 
 impl Identity {
-    pub(crate) fn kind(&self) -> Kind {
-        match self {
-            Identity { is_hunt: true, .. } => Kind::Hunt,
-            Identity { demands: Some(_), .. } => Kind::Verify,
-            Identity { fixes: Some(_), .. } => Kind::Fixes,
-            _ => Kind::Explore,
+    pub(crate) fn properties(&self) -> Properties {
+        self.kind.properties()
+    }
+
+    /// The number of runs at the start of the campaign that belong to every shard.
+    fn common_runs(&self) -> u64 {
+        match self.properties().first_run {
+            FirstRun::Ordinary => 0,
+            FirstRun::Precondition => 1,
         }
     }
 
     /// Whether run `k` belongs to this shard.
     pub(crate) fn has_run(&self, k: u64) -> bool {
         let (shard, of) = self.shard;
-        (k % of == shard || k == 0 && self.is_hunt) && self.runs.is_none_or(|runs| k < runs)
+        (k % of == shard || k < self.common_runs()) && self.runs.is_none_or(|runs| k < runs)
     }
 
     /// Whether run `k` can have this seed.
     pub(crate) fn allows_seed(&self, k: u64, seed: u64) -> bool {
         let round = k / self.compared.len().max(1) as u64;
-        let planned = match &self.fixes {
-            Some(tested) if round == 0 => tested.first_seed,
-            _ => self.seed.unwrap_or(seed_of(self.campaign, round)),
-        };
-        match self.kind() {
-            // An inconclusive run gets another seed.
-            Kind::Verify => true,
+        let planned = self.seed.unwrap_or(seed_of(self.campaign, round));
+        match &self.kind {
+            Kind::Explore if self.has_only_storms => seed == next_storm(planned, k),
+            Kind::Fixes(tested) if round == 0 => seed == tested.first_seed,
+            Kind::Explore | Kind::Fixes(_) => seed == planned,
             // If the application fails at another input rate without any fault, that run takes the place of run `k`.
             Kind::Hunt => seed == planned || seed == seed_of(self.campaign, 0),
-            _ if self.has_only_storms => seed == next_storm(planned, k),
-            _ => seed == planned,
+            // An inconclusive run gets another seed.
+            Kind::Verify(_) => true,
+        }
+    }
+
+    /// The name of the HTML report of this shard.
+    pub(crate) fn page_name(&self) -> String {
+        match (self.properties().page, self.shard) {
+            // Shards can share their folder.
+            (Page::Unsharded(_) | Page::Numbered, (shard, of @ 2..)) => format!("shard-{shard}-of-{of}.html"),
+            (Page::Unsharded(name), _) => name.to_owned(),
+            (Page::Always(_) | Page::Numbered, _) => self.merged_page_name(),
+        }
+    }
+
+    pub(crate) fn merged_page_name(&self) -> String {
+        match self.properties().page {
+            Page::Always(name) => name.to_owned(),
+            Page::Unsharded(_) | Page::Numbered => format!("campaign-{:016x}.html", self.campaign),
         }
     }
 
     /// The number of runs in this shard.
     pub fn own_runs(&self) -> Option<u64> {
         let (shard, of) = self.shard;
-        self.runs.map(|runs| runs.saturating_sub(shard).div_ceil(of) + u64::from(self.is_hunt && shard > 0))
+        let below = |end: u64| end.saturating_sub(shard).div_ceil(of);
+        let common = self.common_runs();
+        self.runs.map(|runs| common.min(runs) + below(runs).saturating_sub(below(common)))
     }
 
     /// The scenarios that have none of the `finished` runs, and none in another shard.
@@ -267,13 +263,11 @@ impl Plan {
             seed: self.seed,
             needs_each: self.needs_each,
             declared: self.declared.clone(),
-            is_hunt: false,
             has_only_storms: self.scenarios.iter().any(Named::has_only_storms),
             shard: self.shard,
             changed_methods: changes.as_ref().map(|changes| changes.methods.clone()),
             changed_places: changes.map(|changes| changes.places).unwrap_or_default(),
-            demands: None,
-            fixes: None,
+            kind: Kind::Explore,
             kafka: self.scenarios.first().map(|one| one.scenario.cluster.software.identity()).unwrap_or_default(),
             bug: self.bug.map(|bug| bug.id().to_owned()),
             scenarios: self.scenarios.iter().map(|one| one.named.clone()).collect(),

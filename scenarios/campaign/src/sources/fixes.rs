@@ -3,7 +3,7 @@
 //! All variants get the same seeds, as with `explore --compare`. The first seed is that of the explained run.
 
 use crate::engine::Source;
-use crate::plan::{Identity, Named, Plan, TestedFix, TestedFixes};
+use crate::plan::{Identity, Kind, Named, Plan, TestedFix, TestedFixes};
 use reports::impact::Impact;
 use reports::text::counted;
 use scenarios_application::Finished;
@@ -107,7 +107,7 @@ impl Source for Fixes {
     }
 
     fn identify(&self, plan: &mut Identity) {
-        plan.fixes = Some(self.tested.clone());
+        plan.kind = Kind::Fixes(self.tested.clone());
     }
 
     fn arguments(&self) -> String {

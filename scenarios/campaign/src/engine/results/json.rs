@@ -2,7 +2,7 @@
 
 use super::summary::smallest;
 use super::{Failure, Results, Summary};
-use crate::plan::Plan;
+use crate::plan::{Faults, Plan};
 use reports::changes::Changes;
 use reports::{Seed, Slow};
 use serde_json::{Value, json};
@@ -40,8 +40,9 @@ impl Results {
             if let Some(line) = summary.test_fix(failure) {
                 group["test_fix"] = line.into();
             }
-            if plan.is_hunt {
-                group["rate"] = run.rate.clone();
+            match plan.properties().faults {
+                Faults::OfScenarios => {}
+                Faults::AimedAtApplication => group["rate"] = run.rate.clone(),
             }
             group
         };

@@ -24,12 +24,17 @@ use scenarios_program::Result;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+/// What a kind of campaign derives from its runs, in addition to their [`Summary`].
+enum Analysis {
+    SummaryOnly,
+    Verification(Box<Parts>),
+    Fixes(FixRuns),
+}
+
 pub(crate) struct Results {
     plan: Identity,
     pub(crate) summary: Summary,
-    /// Only `verify` has parts.
-    parts: Option<Parts>,
-    fix_runs: FixRuns,
+    analysis: Analysis,
     /// The folder for the scenarios that no name and seed generate again.
     out: PathBuf,
     /// The folders of failing runs, by the signature of their failure.
@@ -43,8 +48,11 @@ pub(crate) struct Results {
 impl Results {
     pub(crate) fn new(plan: Identity, out: &Path) -> Self {
         Results {
-            parts: plan.demands.clone().map(Parts::new),
-            fix_runs: FixRuns::default(),
+            analysis: match &plan.kind {
+                Kind::Explore | Kind::Hunt => Analysis::SummaryOnly,
+                Kind::Verify(demands) => Analysis::Verification(Parts::new(demands.clone()).into()),
+                Kind::Fixes(tested) => Analysis::Fixes(FixRuns::new(tested.fixes.clone())),
+            },
             plan,
             summary: Summary::default(),
             out: out.to_owned(),
@@ -55,15 +63,17 @@ impl Results {
         }
     }
 
-    /// A verification first checks that nothing of this machine leaks into a simulation.
-    pub(crate) fn run_self_tests(&mut self) {
-        let Some(parts) = &mut self.parts else { return };
-        let leaks = sim::determinism::canaries().into_iter().filter(|canary| !canary.ok);
-        parts.leaks = leaks.map(|canary| format!("Not deterministic: {}: {}", canary.name, canary.detail)).collect();
-    }
-
-    pub(crate) fn has_failed_self_test(&self) -> bool {
-        self.parts.as_ref().is_some_and(|parts| !parts.leaks.is_empty())
+    /// A verification first checks that nothing of this machine leaks into a simulation. Returns false if that fails.
+    pub(crate) fn run_self_tests(&mut self) -> bool {
+        match &mut self.analysis {
+            Analysis::Verification(parts) => {
+                let leaks = sim::determinism::canaries().into_iter().filter(|canary| !canary.ok);
+                parts.leaks =
+                    leaks.map(|canary| format!("Not deterministic: {}: {}", canary.name, canary.detail)).collect();
+                parts.leaks.is_empty()
+            }
+            Analysis::SummaryOnly | Analysis::Fixes(_) => true,
+        }
     }
 
     /// Adds a run, and writes the scenario file that its command needs.
@@ -71,24 +81,30 @@ impl Results {
         // The folder may have moved, or only the file of the shard may have been kept.
         record.move_file(&self.out);
         self.summary.add(record);
-        self.parts.iter_mut().for_each(|parts| parts.add(record));
-        if self.plan.kind() == Kind::Fixes {
-            self.fix_runs.add(record, &self.plan);
+        match &mut self.analysis {
+            Analysis::SummaryOnly => {}
+            Analysis::Verification(parts) => parts.add(record),
+            Analysis::Fixes(runs) => runs.add(record, &self.plan),
         }
         record.save_file(&self.summary, &self.out)
     }
 
     /// The results for people and CI servers. The caller adds its own requirements, and then publishes the report.
     pub(crate) fn report(&self) -> CampaignReport {
-        match self.plan.kind() {
+        match self.analysis {
             // The parts state what a verification needs of its plan.
-            Kind::Verify => self.summary.report(&self.folders, self.is_interrupted),
-            _ => self.summary.report_of(&self.plan, &self.folders, self.is_interrupted),
+            Analysis::Verification(_) => self.summary.report(&self.folders, self.is_interrupted),
+            Analysis::SummaryOnly | Analysis::Fixes(_) => {
+                self.summary.report_of(&self.plan, &self.folders, self.is_interrupted)
+            }
         }
     }
 
     /// The planned runs that did not take place. A campaign with a limit of time `may_end_early`.
     pub(crate) fn missing_runs(&self, may_end_early: bool) -> Option<Requirement> {
-        if self.plan.kind() == Kind::Verify { None } else { self.summary.missing_runs(&self.plan, may_end_early) }
+        match self.analysis {
+            Analysis::Verification(_) => None,
+            Analysis::SummaryOnly | Analysis::Fixes(_) => self.summary.missing_runs(&self.plan, may_end_early),
+        }
     }
 }

@@ -1,8 +1,8 @@
 //! Prints the results of a campaign, and writes its page.
 
-use super::{Results, Summary};
+use super::{Analysis, FixRuns, Results, Summary};
 use crate::engine::{Format, Output};
-use crate::plan::{Identity, Kind};
+use crate::plan::Identity;
 use crate::record::{Done, Ending};
 use checker::{RequirementKind, Requirements};
 use reports::text::{counted, list};
@@ -24,14 +24,14 @@ impl Results {
         output: Output,
         errors: &mut Vec<Error>,
     ) -> Requirements {
-        let (printed, html, requirements) = match &self.parts {
-            _ if self.plan.kind() == Kind::Fixes => return self.print_fixes(&report, output),
-            Some(parts) => {
+        let (printed, html, requirements) = match &self.analysis {
+            Analysis::Fixes(runs) => return self.print_fixes(runs, &report, output),
+            Analysis::Verification(parts) => {
                 let verification = parts.verdict(&self.plan, &self.summary, report);
                 let printed = self.print_verification(&verification, output);
                 (printed, page.map(|_| verification.page()), verification.campaign.requirements())
             }
-            None => {
+            Analysis::SummaryOnly => {
                 let html = page.map(|_| campaign::campaign_page(&title(&self.plan), &report));
                 (self.print(&report, output.format), html, report.requirements())
             }
@@ -79,7 +79,7 @@ impl Results {
     }
 
     /// A test of fixes expects failing runs, so it needs only that all its runs took place.
-    fn print_fixes(&self, report: &CampaignReport, output: Output) -> Requirements {
+    fn print_fixes(&self, fix_runs: &FixRuns, report: &CampaignReport, output: Output) -> Requirements {
         let runs = self.summary.runs();
         let (shard, of) = self.plan.shard;
         let lacking = report.requirements().into_iter().filter(|listed| listed.name == "shards");
@@ -90,7 +90,7 @@ impl Results {
         } else if of > 1 && !output.quiet {
             eprintln!("Shard {shard} of {of} has {}. `trial merge` compares the fixes.", counted(runs, "run"));
         } else if of == 1 && !self.is_interrupted {
-            let (before, tested) = self.fix_runs.experiments(&self.plan);
+            let (before, tested) = fix_runs.experiments();
             match output.format {
                 Format::Json => outln!("{:#}", experiments::json(&before, &tested)),
                 _ => outln!("{}", experiments::text(&before, &tested)),

@@ -6,7 +6,7 @@
 use super::stored::refusal_of;
 use super::{End, Header, Reader};
 use crate::engine::{Output, Reduction, Results, Summary, out_folder};
-use crate::plan::{Identity, Kind};
+use crate::plan::{Failures, Fingerprints, Identity, WorstRuns};
 use crate::record::Record;
 use crate::record::determinism::OtherRun;
 use broker_types::OneLine;
@@ -62,9 +62,10 @@ pub fn merge(files: Files, ci_build_id: Option<&str>, out: Option<&Path>, output
     let files = current(files, ci_build_id)?;
     let plan = common_plan(&files)?;
     let Contents { mut copies, finished, reductions, has_unknown_inputs } = contents(&files)?;
-    if plan.kind() == Kind::Hunt {
-        // Another machine, or real time, gives an application another run.
-        copies.values_mut().for_each(|copies| copies.traces.clear());
+    let properties = plan.properties();
+    match properties.fingerprints {
+        Fingerprints::MustMatch => {}
+        Fingerprints::MayDiffer => copies.values_mut().for_each(|copies| copies.traces.clear()),
     }
 
     let shards = plan.shard.1;
@@ -76,7 +77,11 @@ pub fn merge(files: Files, ci_build_id: Option<&str>, out: Option<&Path>, output
     results.missing_shards = expected.filter(|shard| !finished.contains_key(shard)).collect();
     results.unfinished_shards = finished.keys().copied().filter(|shard| !finished[shard]).collect();
 
-    let dir = if plan.kind() == Kind::Fixes { None } else { output.folder(out) };
+    let dir = match properties.failures {
+        // The shards have kept the files, so a quiet merge needs no copy of them.
+        Failures::Kept | Failures::AlwaysKept => output.folder(out),
+        Failures::Measured => None,
+    };
     show_smallest(&mut results.summary, &reductions, dir);
     let mut gather = |name: &str| {
         fetch(name, &files, dir?).unwrap_or_else(|error| {
@@ -101,18 +106,18 @@ pub fn merge(files: Files, ci_build_id: Option<&str>, out: Option<&Path>, output
         // A finished shard lacks runs only if its time was over.
         report.require(results.missing_runs(true));
     }
-    if plan.kind() == Kind::Explore {
-        let of_sides = report.impacts.values_mut().take_while(|_| !plan.compared.is_empty());
-        for side in of_sides.chain([&mut report.impact]) {
-            side.folder = side.worst_run().and_then(|run| gather(&format!("{}-{}", run.scenario, run.seed)));
+    match properties.worst_runs {
+        WorstRuns::Kept => {
+            let of_sides = report.impacts.values_mut().take_while(|_| !plan.compared.is_empty());
+            for side in of_sides.chain([&mut report.impact]) {
+                side.folder = side.worst_run().and_then(|run| gather(&format!("{}-{}", run.scenario, run.seed)));
+            }
         }
+        WorstRuns::Discarded => {}
     }
 
-    let name = match plan.kind() {
-        Kind::Verify => "verify.html".to_owned(),
-        _ => format!("campaign-{:016x}.html", plan.campaign),
-    };
-    let requirements = results.publish(report, dir.map(|dir| dir.join(name)).as_deref(), output, &mut errors);
+    let page = dir.map(|dir| dir.join(plan.merged_page_name()));
+    let requirements = results.publish(report, page.as_deref(), output, &mut errors);
     Error::if_any(errors).map(|()| requirements)
 }
 

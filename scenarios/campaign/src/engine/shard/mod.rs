@@ -77,7 +77,7 @@ impl Header {
         let parts = |Header { build, plan, digest, .. }: &Header| {
             [
                 ("the build", build.clone()),
-                ("the command", plan.kind().command().to_owned()),
+                ("the command", plan.properties().command.to_owned()),
                 ("--kafka", if plan.kafka.is_empty() { "none".to_owned() } else { plan.kafka.clone() }),
                 ("the number of changed methods", plan.changed_methods.as_ref().map_or(0, Vec::len).to_string()),
                 ("--campaign", format!("{:016x}", plan.campaign)),

@@ -6,7 +6,7 @@ use super::faults::services::System;
 use super::faults::timing::Subject;
 use super::{Attempt, DURATION, Hunter};
 use crate::engine::{Failure, Keeping, Reduction, Source};
-use crate::plan::{Identity, declared, seed_of};
+use crate::plan::{Identity, Kind, declared, seed_of};
 use crate::record::{Record, VariantFile};
 use crate::sources::corpus::Choice;
 use broker_types::lean::LeanMap;
@@ -59,7 +59,7 @@ impl Source for Hunt {
     }
 
     fn identify(&self, plan: &mut Identity) {
-        plan.is_hunt = true;
+        plan.kind = Kind::Hunt;
         plan.declared = declared::of(&self.hunter.base.scenario);
     }
 

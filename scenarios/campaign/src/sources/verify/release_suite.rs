@@ -10,7 +10,7 @@ use super::removed_conditions::RemovedConditions;
 use super::{Index, kafka};
 use crate::baseline::KnownBug;
 use crate::engine::Source;
-use crate::plan::{Demands, Identity, Named, Part, interleaved, seed_of};
+use crate::plan::{Demands, Identity, Kind, Named, Part, interleaved, seed_of};
 use crate::record::Record;
 use crate::sources::can_run_on;
 use crate::sources::corpus::Search;
@@ -279,7 +279,7 @@ impl Source for ReleaseSuite {
     }
 
     fn identify(&self, plan: &mut Identity) {
-        plan.demands = Some(self.demands());
+        plan.kind = Kind::Verify(self.demands());
     }
 
     fn arguments(&self) -> String {

@@ -3,7 +3,7 @@
 mod requirements;
 
 use crate::baseline::Tally;
-use crate::plan::{Identity, declared};
+use crate::plan::{Faults, Identity, declared};
 use crate::record::determinism::Compared;
 use crate::record::{Done, Problem, Record};
 use checker::{RequirementKind, Verdict, exit};
@@ -388,10 +388,13 @@ impl Summary {
         report.require(self.requirements_of_plan(plan));
         report.require(self.settle(&plan.declared, plan.shard.1 == 1 && !interrupted));
 
-        if plan.is_hunt {
-            (report.faults, report.has_outside_clients) = (self.totals.faults.clone(), true);
-            if self.with_effect > 0 {
-                report.remarks.push(format!("Faults had an effect in {}.", counted(self.with_effect, "run")));
+        match plan.properties().faults {
+            Faults::OfScenarios => {}
+            Faults::AimedAtApplication => {
+                (report.faults, report.has_outside_clients) = (self.totals.faults.clone(), true);
+                if self.with_effect > 0 {
+                    report.remarks.push(format!("Faults had an effect in {}.", counted(self.with_effect, "run")));
+                }
             }
         }
         report
@@ -399,7 +402,7 @@ impl Summary {
 
     pub(crate) fn changes(&self, plan: &Identity) -> Option<Changes> {
         let places = plan.changed_places.clone();
-        let removed = plan.demands.as_ref().map(|demands| demands.removed_places.clone()).unwrap_or_default();
+        let removed = plan.kind.demands().map(|demands| demands.removed_places.clone()).unwrap_or_default();
         Some(
             Changes { methods: plan.changed_methods.clone()?, places, removed, ..Changes::default() }
                 .after(&self.executed),

@@ -1,7 +1,7 @@
 //! What the runs of a campaign have established together. The exit code of the campaign follows from this list.
 
 use super::Summary;
-use crate::plan::Identity;
+use crate::plan::{Faults, Identity};
 use crate::record::Record;
 use broker_types::lean::{LeanMap, LeanSet};
 use checker::RequirementKind::{Application, Coverage, Determinism, Fault, Fidelity, Guarantee, Limit, Runs, Scenario};
@@ -252,21 +252,25 @@ impl Summary {
         let status = |kind: &str, is_tested: bool, reason| {
             if is_tested { Fault.held(kind, with_effect(kind)) } else { Fault.skipped(kind, reason) }
         };
-        if !plan.is_hunt {
-            let kinds = self.totals.faults.keys().filter(|kind| !["heal", "check"].contains(&kind.as_str()));
-            return kinds.map(|kind| status(kind, with_effect(kind) > 0, CampaignReport::NEVER_EFFECTIVE)).collect();
-        }
-
-        let kinds = self.met_work.iter().map(|(kind, has_met)| status(kind, *has_met, CampaignReport::NEVER_AT_WORK));
-        // A failure without any fault ends a hunt, and is a result, unless it is accepted.
-        let any = match self.with_effect {
-            0 if self.open_failures().next().is_none() => {
-                Some(Fault.missing("any-fault", "Faults had an effect in 0 runs."))
+        match plan.properties().faults {
+            Faults::OfScenarios => {
+                let kinds = self.totals.faults.keys().filter(|kind| !["heal", "check"].contains(&kind.as_str()));
+                kinds.map(|kind| status(kind, with_effect(kind) > 0, CampaignReport::NEVER_EFFECTIVE)).collect()
             }
-            0 => None,
-            runs => Some(Fault.held("any-fault", runs)),
-        };
-        any.into_iter().chain(kinds).collect()
+            Faults::AimedAtApplication => {
+                let kinds =
+                    self.met_work.iter().map(|(kind, has_met)| status(kind, *has_met, CampaignReport::NEVER_AT_WORK));
+                // A failure without any fault ends a hunt, and is a result, unless it is accepted.
+                let any = match self.with_effect {
+                    0 if self.open_failures().next().is_none() => {
+                        Some(Fault.missing("any-fault", "Faults had an effect in 0 runs."))
+                    }
+                    0 => None,
+                    runs => Some(Fault.held("any-fault", runs)),
+                };
+                any.into_iter().chain(kinds).collect()
+            }
+        }
     }
 
     /// The planned runs that are missing, unless a failure has ended the campaign. `may_end_early`: it had a limit of time.
