@@ -18,7 +18,7 @@ fn a_variant_of_a_stored_scenario_repeats_from_its_file_also_after_a_merge() {
     let line = "explore --swarm --corpus kept --runs 4 --no-shrink --out a";
     user.sees(line, 0, &["The corpus has", "The runs reached"]);
     user.interrupt("a/shard-0-of-1.jsonl");
-    user.sees(&line.replace("--corpus kept", "--time 0.001ms"), 4, &["was of another campaign"]);
+    user.sees(&line.replace("--corpus kept", "--time 0.001ms"), 11, &["was of another campaign"]);
     user.sees(line, 0, &["continues after 4 runs"]);
 
     let runs = runs(&user, "a/shard-0-of-1.jsonl");

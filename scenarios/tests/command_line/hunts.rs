@@ -50,7 +50,7 @@ fn a_shard_begins_again_for_a_changed_application_and_its_failure_without_faults
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_hunt_whose_time_ends_before_any_fault_does_not_pass() {
     let user = user("", "exec ./copy");
-    user.sees(&hunt("--time 1ms"), 11, &["Faults had an effect in 0 runs."]);
+    user.sees(&hunt("--time 1ms"), 11, &["Faults had an effect in 0 runs.", "after 0 of the 50 runs that try each"]);
     user.sees(&hunt("--runs 1 --shard 2/3"), 4, &["this shard has no runs"]);
 }
 

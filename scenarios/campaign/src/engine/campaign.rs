@@ -102,7 +102,7 @@ impl Campaign {
 
         let mut report = results.report();
         if !results.is_interrupted {
-            report.require(results.missing_runs(self.options.time.is_some()));
+            report.require(results.missing_runs());
         }
         if let Some(keeping) = &keeping {
             match plan.properties().worst_runs {

@@ -9,12 +9,12 @@ pub(crate) enum Part {
     Regressions,
     Catalog,
     Swarm,
-    /// A pass does not need these runs, and no total counts them.
+    /// These runs fail a build only if a bug has returned, and no total counts them.
     KnownBugs,
 }
 
 impl Part {
-    pub(crate) const NEEDED: [Part; 4] = [Part::Determinism, Part::Regressions, Part::Catalog, Part::Swarm];
+    pub(crate) const COUNTED: [Part; 4] = [Part::Determinism, Part::Regressions, Part::Catalog, Part::Swarm];
 
     pub(crate) fn name(self) -> &'static str {
         ["determinism", "regressions", "catalog", "swarm", "known-bugs"][self as usize]

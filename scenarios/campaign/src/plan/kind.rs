@@ -3,12 +3,15 @@
 use super::{Demands, TestedFixes};
 use serde::{Deserialize, Serialize};
 
+/// The number of runs with faults in a default hunt. They take the kinds of fault in turn.
+pub const HUNT_RUNS: u64 = 50;
+
 /// The command that has planned a campaign, with what a merge must know about that command.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(from = "KindInHeader", into = "KindInHeader")]
 pub enum Kind {
     Explore,
-    Hunt,
+    Hunt { has_corpus: bool },
     Verify(Demands),
     Fixes(TestedFixes),
 }
@@ -99,7 +102,7 @@ impl Kind {
                 empty_shard: EmptyShard::Refused,
                 page: Page::Numbered,
             },
-            Kind::Hunt => Properties {
+            Kind::Hunt { .. } => Properties {
                 command: "hunt",
                 first_run: FirstRun::Precondition,
                 faults: Faults::AimedAtApplication,
@@ -132,20 +135,32 @@ impl Kind {
         }
     }
 
+    /// The number of runs that try each kind of fault, with the fault-free run. `None` if no schedule takes turns.
+    pub(crate) fn runs_for_all_faults(&self) -> Option<u64> {
+        match self {
+            Kind::Hunt { has_corpus: false } => Some(1 + HUNT_RUNS),
+            // Only every second run takes the next turn of the schedule.
+            Kind::Hunt { has_corpus: true } => Some(1 + 2 * HUNT_RUNS),
+            Kind::Explore | Kind::Verify(_) | Kind::Fixes(_) => None,
+        }
+    }
+
     pub(crate) fn demands(&self) -> Option<&Demands> {
         match self {
             Kind::Verify(demands) => Some(demands),
-            Kind::Explore | Kind::Hunt | Kind::Fixes(_) => None,
+            Kind::Explore | Kind::Hunt { .. } | Kind::Fixes(_) => None,
         }
     }
 }
 
-/// A [`Kind`] as fields of a shard's header, of which at most one is set.
+/// A [`Kind`] as fields of a shard's header.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 struct KindInHeader {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_hunt: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_corpus: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     demands: Option<Demands>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -153,8 +168,8 @@ struct KindInHeader {
 }
 
 impl From<KindInHeader> for Kind {
-    fn from(KindInHeader { is_hunt, demands, fixes }: KindInHeader) -> Self {
-        let hunt = is_hunt.then_some(Kind::Hunt);
+    fn from(KindInHeader { is_hunt, has_corpus, demands, fixes }: KindInHeader) -> Self {
+        let hunt = is_hunt.then_some(Kind::Hunt { has_corpus });
         hunt.or(demands.map(Kind::Verify)).or(fixes.map(Kind::Fixes)).unwrap_or(Kind::Explore)
     }
 }
@@ -164,7 +179,7 @@ impl From<Kind> for KindInHeader {
         let none = KindInHeader::default();
         match kind {
             Kind::Explore => none,
-            Kind::Hunt => KindInHeader { is_hunt: true, ..none },
+            Kind::Hunt { has_corpus } => KindInHeader { is_hunt: true, has_corpus, ..none },
             Kind::Verify(demands) => KindInHeader { demands: Some(demands), ..none },
             Kind::Fixes(fixes) => KindInHeader { fixes: Some(fixes), ..none },
         }

@@ -9,8 +9,8 @@ pub use demands::Demands;
 pub(crate) use demands::Part;
 pub(crate) use fixes::TestedFix;
 pub use fixes::TestedFixes;
-pub use kind::Kind;
 pub(crate) use kind::{EmptyShard, Failures, Faults, Fingerprints, FirstRun, Page, Properties, WorstRuns};
+pub use kind::{HUNT_RUNS, Kind};
 
 use crate::swarm;
 use broker_types::lean::LeanMap;
@@ -186,7 +186,7 @@ impl Identity {
             Kind::Fixes(tested) if round == 0 => seed == tested.first_seed,
             Kind::Explore | Kind::Fixes(_) => seed == planned,
             // If the application fails at another input rate without any fault, that run takes the place of run `k`.
-            Kind::Hunt => seed == planned || seed == seed_of(self.campaign, 0),
+            Kind::Hunt { .. } => seed == planned || seed == seed_of(self.campaign, 0),
             // An inconclusive run gets another seed.
             Kind::Verify(_) => true,
         }
@@ -215,6 +215,12 @@ impl Identity {
         let below = |end: u64| end.saturating_sub(shard).div_ceil(of);
         let common = self.common_runs();
         self.runs.map(|runs| common.min(runs) + below(runs).saturating_sub(below(common)))
+    }
+
+    /// Whether a pass needs a run of each scenario. Only a stated or default number of runs can make the campaign a
+    /// sample of the catalog; the speed of the machine must not.
+    pub(crate) fn needs_each_scenario(&self) -> bool {
+        self.needs_each || self.runs.is_none()
     }
 
     /// The scenarios that have none of the `finished` runs, and none in another shard.

@@ -256,11 +256,33 @@ fn a_gate_checks_the_rest_of_a_run_that_fail_fast_would_end() {
 }
 
 #[test]
-fn a_campaign_names_the_runs_that_its_time_has_left_out() {
+fn a_campaign_does_not_pass_without_the_runs_that_its_time_has_left_out() {
     let user = User::new();
     for words in ["explore tiny.toml --runs 99999 --time 1s --jobs 1 --out o", "merge o"] {
-        user.sees(words, 0, &["The campaign ended without", "of the 99,999 planned runs."]);
+        user.sees(words, 11, &["The campaign ended without", "of the 99,999 planned runs. Raise --time"]);
     }
+    user.sees("explore tiny.toml --runs 2 --time 1h", 0, &["2 runs: 2 pass"]);
+}
+
+#[test]
+fn a_shard_without_time_keeps_its_merge_from_passing() {
+    let user = User::new();
+    let shard = |index, time| format!("explore tiny.toml --runs 2 --shard {index}/2 --time {time} --out o");
+    user.sees(&shard(0, "1h"), 0, &[]);
+    user.sees(&shard(1, "0.001ms"), 11, &["without 1 of the 1 planned runs"]);
+    user.sees("merge o", 11, &["without 1 of the 2 planned runs"]);
+    user.sees(&shard(1, "1h"), 0, &[]);
+    user.sees("merge o", 0, &[]);
+}
+
+#[test]
+fn a_resumed_campaign_still_needs_its_remaining_runs() {
+    let user = User::new();
+    let line = "explore tiny.toml --runs 2 --jobs 1 --out o";
+    user.sees(line, 0, &[]);
+    let text = user.read(SHARD);
+    user.write(SHARD, &text[..text.rfind("{\"run\":").unwrap()]);
+    user.sees(&format!("{line} --time 0.001ms"), 11, &["continues after 1 run", "without 1 of the 2 planned runs"]);
 }
 
 #[test]

@@ -49,7 +49,7 @@ impl Results {
     pub(crate) fn new(plan: Identity, out: &Path) -> Self {
         Results {
             analysis: match &plan.kind {
-                Kind::Explore | Kind::Hunt => Analysis::SummaryOnly,
+                Kind::Explore | Kind::Hunt { .. } => Analysis::SummaryOnly,
                 Kind::Verify(demands) => Analysis::Verification(Parts::new(demands.clone()).into()),
                 Kind::Fixes(tested) => Analysis::Fixes(FixRuns::new(tested.fixes.clone())),
             },
@@ -100,11 +100,14 @@ impl Results {
         }
     }
 
-    /// The planned runs that did not take place. A campaign with a limit of time `may_end_early`.
-    pub(crate) fn missing_runs(&self, may_end_early: bool) -> Option<Requirement> {
+    /// The runs that a pass needs, and that did not take place.
+    pub(crate) fn missing_runs(&self) -> Option<Requirement> {
         match self.analysis {
+            // Its parts list their own runs.
             Analysis::Verification(_) => None,
-            Analysis::SummaryOnly | Analysis::Fixes(_) => self.summary.missing_runs(&self.plan, may_end_early),
+            // A failure can end the runs early, and already prevents a pass.
+            Analysis::SummaryOnly if self.summary.open_failures().next().is_some() => None,
+            Analysis::SummaryOnly | Analysis::Fixes(_) => self.summary.missing_runs(&self.plan),
         }
     }
 }

@@ -4,7 +4,7 @@ use super::{Analysis, FixRuns, Results, Summary};
 use crate::engine::{Format, Output};
 use crate::plan::Identity;
 use crate::record::{Done, Ending};
-use checker::{RequirementKind, Requirements};
+use checker::{Requirement, RequirementKind, Requirements};
 use reports::text::{counted, list};
 use reports::{CampaignReport, RunReport, experiments};
 use reports_tools::campaign;
@@ -82,8 +82,7 @@ impl Results {
     fn print_fixes(&self, fix_runs: &FixRuns, report: &CampaignReport, output: Output) -> Requirements {
         let runs = self.summary.runs();
         let (shard, of) = self.plan.shard;
-        let lacking = report.requirements().into_iter().filter(|listed| listed.name == "shards");
-        let mut requirements: Requirements = lacking.collect();
+        let mut requirements = gaps_in_runs(report);
 
         if !requirements.is_empty() {
             requirements.gaps().iter().for_each(|gap| eprintln!("{gap}"));
@@ -99,6 +98,15 @@ impl Results {
         requirements.add(RequirementKind::Runs.held("runs", runs));
         requirements
     }
+}
+
+/// Why the runs of a campaign are incomplete, or do not belong together. Its failures are left out.
+fn gaps_in_runs(report: &CampaignReport) -> Requirements {
+    // A scenario without a run only repeats that runs or shards are missing.
+    let is_gap = |listed: &Requirement| {
+        listed.kind == RequirementKind::Runs && listed.gap().is_some() && listed.name != "scenarios"
+    };
+    report.requirements().into_iter().filter(is_gap).collect()
 }
 
 /// Prints a single run for a CI server, as a campaign of that run. `folder` has its files.

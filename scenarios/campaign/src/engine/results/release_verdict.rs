@@ -83,7 +83,7 @@ impl Parts {
     /// `summary` has the runs of all parts, and `campaign` is its report.
     pub fn verdict(&self, plan: &Identity, summary: &Summary, mut campaign: CampaignReport) -> Verification {
         let (parts, runs): (Vec<_>, Vec<_>) =
-            Part::NEEDED.map(|part| self.report(part, plan.shard)).into_iter().unzip();
+            Part::COUNTED.map(|part| self.report(part, plan.shard)).into_iter().unzip();
         let changes = summary.changes(plan);
         let scope = match plan.shard.1 {
             _ if self.demands.is_unchanged => Scope::Unchanged,
@@ -105,15 +105,18 @@ impl Parts {
         let returned = self.known_bugs.values().filter(|runs| runs.has_returned);
         campaign.require(returned.map(|runs| Guarantee.violated(&runs.bug, "This known bug has returned.")));
         let lacking = self.demands.runs_of(Part::KnownBugs, plan.shard).filter(|k| !summary.finished.contains(k));
-        if let lacking @ 1.. = lacking.count() as u64
-            && !is_final(campaign.exit_code())
-        {
+        let lacking = lacking.count() as u64;
+        if lacking > 0 && !is_final(campaign.exit_code()) {
             let reason = format!("The runs ended before {} of known bugs.", counted(lacking, "scenario"));
-            campaign.require([Runs.skipped("known-bugs", &reason)]);
+            campaign.require([Runs.missing("known-bugs", &reason)]);
         }
 
         // A new failure ends the runs, so what they then lack is no news.
         if !is_final(campaign.exit_code()) {
+            let has_time_limit = plan.runs.is_none();
+            if has_time_limit && (lacking > 0 || runs.iter().any(|runs| !runs.has_held())) {
+                campaign.remarks.push("A pass needs the whole suite. Raise --time, or remove it.".to_owned());
+            }
             campaign.require(runs.into_iter().chain(summary.requirements_of_plan(plan)));
             if matches!(scope, Scope::Build | Scope::ApacheKafka | Scope::OtherBroker) {
                 campaign.require(self.of_changes(changes.as_ref()));
@@ -174,6 +177,22 @@ mod tests {
             let codes = |needs_all| [1, 3, 4].map(|executed| code(&[0, 1], "lost-write", executed, demands(needs_all)));
             assert_eq!([false, true].map(codes), [[11, 0, 0], [11, 11, 0]]);
         }
+    }
+
+    #[test]
+    fn a_pass_needs_the_runs_that_could_show_a_returned_bug() {
+        let mut parts = Parts::new(Demands { runs: vec![Part::Catalog, Part::KnownBugs], ..Demands::default() });
+        let mut summary = Summary::default();
+        let record = Record { cases: [("lost-write".to_owned(), 1)].into(), ..Record::default() };
+        parts.add(&record);
+        summary.add(&record);
+
+        let plan = serde_json::json!({ "campaign": 0, "shard": [0, 1], "scenarios": [] });
+        let report = summary.report(&Default::default(), false);
+        let verification = parts.verdict(&serde_json::from_value(plan).unwrap(), &summary, report);
+        assert_eq!(verification.campaign.exit_code(), 11);
+        let text = verification.text();
+        assert!(text.contains("before 1 scenario of known bugs") && text.contains("Raise --time"), "{text}");
     }
 
     #[test]

@@ -104,7 +104,7 @@ pub fn merge(files: Files, ci_build_id: Option<&str>, out: Option<&Path>, output
     }
     if gaps == [None, None] {
         // A finished shard lacks runs only if its time was over.
-        report.require(results.missing_runs(true));
+        report.require(results.missing_runs());
     }
     match properties.worst_runs {
         WorstRuns::Kept => {

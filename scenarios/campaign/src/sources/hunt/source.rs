@@ -59,7 +59,7 @@ impl Source for Hunt {
     }
 
     fn identify(&self, plan: &mut Identity) {
-        plan.kind = Kind::Hunt;
+        plan.kind = Kind::Hunt { has_corpus: self.hunter.guide.is_some() };
         plan.declared = declared::of(&self.hunter.base.scenario);
     }
 

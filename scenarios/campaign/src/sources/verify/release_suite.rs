@@ -274,7 +274,7 @@ impl Source for ReleaseSuite {
 
     fn description(&self, _: &Identity) -> String {
         let apart = self.runs.iter().filter(|(part, _)| *part == Part::KnownBugs).count() as u64;
-        let known_bugs = if apart > 0 { format!(", and {apart} more look for known bugs") } else { String::new() };
+        let known_bugs = if apart > 0 { format!(", and {apart} more that look for known bugs") } else { String::new() };
         format!("a pass needs {}{known_bugs}", reports::text::counted(self.needed() - apart, "run"))
     }
 

@@ -10,7 +10,7 @@ use checker::Requirements;
 use clap::Args;
 use scenarios_application::real_time::{Command, Destination, Service};
 use scenarios_campaign::engine::{Campaign, out_folder, watch_signals};
-use scenarios_campaign::plan::{Named, Plan};
+use scenarios_campaign::plan::{HUNT_RUNS, Named, Plan};
 use scenarios_campaign::sources::corpus::{Corpus, Guide};
 use scenarios_campaign::sources::hunt::{Hunt, Hunter};
 use scenarios_file::Scenario;
@@ -20,7 +20,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-const DEFAULT_RUNS: u64 = 50;
 const MAX_RUNS: u64 = 100_000;
 /// The default time limit of one run in real time.
 const RUN_TIME: Duration = Duration::from_secs(120);
@@ -50,8 +49,9 @@ pub(crate) struct HuntArgs {
     /// limit with --time.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=MAX_RUNS))]
     runs: Option<u64>,
-    /// Starts no more runs after this time: `90s`, `10m`. Shrinking the failures may take another fifth of this time,
-    /// or 30s if that is longer.
+    /// Starts no more runs after this time: `90s`, `10m`. The hunt is inconclusive if the time ends before --runs, or
+    /// without --runs, before it has tried each kind of fault. Shrinking the failures may take another fifth of this
+    /// time, or 30s if that is longer.
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     time: Option<Duration>,
     /// Runs the application outside the simulation, where it can reach external services. Runs are slower, and no seed
@@ -115,7 +115,7 @@ pub(crate) fn hunt(args: &HuntArgs, common: &Common) -> Result<Requirements> {
     scenario.run.fail_fast &= args.campaign.accept.is_none();
 
     let named = Named { named: scenario.name.clone(), scenario: scenario.clone(), flags: Vec::new() };
-    let faulty_runs = args.runs.or(args.time.is_none().then_some(DEFAULT_RUNS));
+    let faulty_runs = args.runs.or(args.time.is_none().then_some(HUNT_RUNS));
     let plan = Plan {
         runs: faulty_runs.map(|runs| runs + 1),
         bug: selected_bug(args.bug.as_deref())?,

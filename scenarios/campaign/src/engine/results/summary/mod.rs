@@ -383,7 +383,7 @@ impl Summary {
     pub fn report_of(&self, plan: &Identity, folders: &BTreeMap<String, String>, interrupted: bool) -> CampaignReport {
         let mut report = self.report(folders, interrupted);
         (report.planned, report.compared) = (plan.own_runs(), plan.compared.clone());
-        report.add_scenarios_without_run(plan.without_run(&self.finished), plan.needs_each);
+        report.add_scenarios_without_run(plan.without_run(&self.finished), plan.needs_each_scenario());
         report.remarks.extend(self.changes(plan).map(|changes| changes.sentence("The runs")));
         report.require(self.requirements_of_plan(plan));
         report.require(self.settle(&plan.declared, plan.shard.1 == 1 && !interrupted));

@@ -8,12 +8,14 @@ use checker::RequirementKind::{Application, Coverage, Determinism, Fault, Fideli
 use checker::{Requirement, RequirementKind, Requirements, Status, Verdict};
 use reports::CampaignReport;
 use reports::kinds::Standing;
-use reports::text::{counted, number};
+use reports::text::{counted, list, number};
 
 /// A campaign is inconclusive if this many percent of the swarm's runs are.
 const INCONCLUSIVE_PERCENT: u64 = 5;
 /// A campaign is inconclusive if more than this many percent of runs use up their budget, which a node that spins does.
 const OVER_BUDGET_PERCENT: u64 = 1;
+/// A sentence names at most this many kinds of fault.
+const NAMED_FAULTS: usize = 3;
 
 /// One requirement in all runs.
 #[derive(Clone, Debug, Default)]
@@ -273,14 +275,35 @@ impl Summary {
         }
     }
 
-    /// The planned runs that are missing, unless a failure has ended the campaign. `may_end_early`: it had a limit of time.
-    pub fn missing_runs(&self, plan: &Identity, may_end_early: bool) -> Option<Requirement> {
-        let planned =
-            plan.own_runs().filter(|planned| *planned > self.totals.runs && self.open_failures().next().is_none())?;
-        let runs = format!("{} of the {} planned runs", number(planned - self.totals.runs), number(planned));
-        Some(match may_end_early {
-            true => Runs.skipped("planned-runs", &format!("The campaign ended without {runs}.")),
-            false => Runs.missing("planned-runs", &format!("The campaign lacks {runs}.")),
-        })
+    /// The runs that a pass needs, and that the time has left out.
+    pub(crate) fn missing_runs(&self, plan: &Identity) -> Option<Requirement> {
+        let Some(planned) = plan.own_runs() else { return self.missing_faults(plan) };
+        let lacking = planned.saturating_sub(self.totals.runs);
+        let reason = format!(
+            "The campaign ended without {} of the {} planned runs. Raise --time, or plan fewer runs with --runs.",
+            number(lacking),
+            number(planned)
+        );
+        (lacking > 0).then(|| Runs.missing("planned-runs", &reason))
+    }
+
+    /// A hunt without a number of runs must go through its schedule once. Later runs repeat the kinds of fault, so they
+    /// do not make up for an earlier run that another shard has left out.
+    fn missing_faults(&self, plan: &Identity) -> Option<Requirement> {
+        let needed: Vec<u64> = (1..plan.kind.runs_for_all_faults()?).filter(|k| plan.has_run(*k)).collect();
+        let done = needed.iter().filter(|k| self.finished.contains(k)).count();
+        if done == needed.len() {
+            return None;
+        }
+
+        let untried = self.met_work.keys().filter(|kind| !self.totals.faults.contains_key(*kind));
+        let examples: Vec<String> = untried.take(NAMED_FAULTS).cloned().collect();
+        let examples = if examples.is_empty() { String::new() } else { format!(", such as {}", list(&examples)) };
+        let reason = format!(
+            "The time ended after {done} of the {} that try each kind of fault, so some are untested{examples}. \
+             Raise --time, or plan a smaller hunt with --runs.",
+            counted(needed.len() as u64, "run")
+        );
+        Some(Runs.missing("planned-faults", &reason))
     }
 }

@@ -60,7 +60,8 @@ pub(crate) struct ExploreArgs {
     /// --time.
     #[arg(long, value_name = "N", env = "TRIAL_SEEDS")]
     runs: Option<u64>,
-    /// Starts no more runs after this time: `90s`, `10m`.
+    /// Starts no more runs after this time: `90s`, `10m`. The campaign is inconclusive if the time ends before --runs,
+    /// or without --runs, before each scenario has had a run.
     #[arg(long, value_name = "TIME", value_parser = parse_time, env = "TRIAL_TIME")]
     time: Option<Duration>,
     #[command(flatten)]
