@@ -10,7 +10,6 @@ use crate::plan::{EmptyShard, Failures, FirstRun, Identity, Plan, WorstRuns};
 use crate::record::Record;
 use checker::{RequirementKind, Requirements};
 use reports::text::counted;
-use scenarios_host::machine::Dependency;
 use scenarios_program::{Error, Result};
 use scenarios_runner::clock::real_time;
 use scenarios_spec::ClientSpec;
@@ -189,8 +188,7 @@ impl Campaign {
         if !self.options.output.quiet {
             let path = shard.path.display();
             if let Some(changed) = &shard.changed {
-                let verb = if *changed == Dependency::Unrecorded { "may have" } else { "has" };
-                eprintln!("note: {} {verb} changed, so {path} begins again", broker_types::OneLine(changed));
+                eprintln!("note: {}, so {path} begins again", broker_types::OneLine(changed));
             }
             if let Some((how, file)) = &shard.set_aside {
                 eprintln!("note: {path} was of another campaign, because {how}; it is now {}", file.display());

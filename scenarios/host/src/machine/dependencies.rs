@@ -1,11 +1,12 @@
 //! Everything outside a scenario that the runs of an application have depended on, each with its version.
 //!
 //! Stored results describe an application only as long as these versions are current. Shards are published, so the
-//! version of a secret is its [`slow_hash`]. Any other file has the short hash of [`Machine::published_files`], and
-//! the time of its last change covers what that hash can miss.
+//! version of a secret, and of any file that is not installed, is its [`slow_hash`].
 
-use super::slow_hash::slow_hash;
-use super::{Machine, Text, WITHHELD, origin, variables};
+use super::local::{MAX_HASHED_BYTES, hash_of_bytes};
+use super::result_folders::is_result_folder;
+use super::slow_hash::{Secrecy, slow_hash};
+use super::{Files, Machine, Text, WITHHELD, origin, python_caches, variables};
 use serde::{Deserialize, Serialize};
 use sim_guest::{FileStatus, RealFiles};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,8 +25,8 @@ const FILES_OF_MACHINE: &str = "/sys /run/systemd /etc/hosts /etc/hostname /etc/
     /etc/machine-id /etc/ld.so.cache";
 /// The file in the root of a virtualenv.
 const VIRTUALENV: &str = "pyvenv.cfg";
-/// The version of something that could not be recorded. Nothing has this version now.
-const UNKNOWN: &str = "unknown";
+/// The version of something that could not be recorded or hashed. It equals no version, not even itself.
+pub(super) const UNKNOWN: &str = "unknown";
 
 /// A path below the working folder is relative, so that the checkouts of several machines can be compared.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -39,7 +40,7 @@ pub enum Dependency {
     Modified(Text),
     /// Whether a path exists, and what it is.
     Status(Text),
-    /// The names in a folder.
+    /// The names in a folder, apart from Python's caches and the results of campaigns.
     Names(Text),
     Variable(Text),
     /// The commands and the variables together, with their secrets. Releases up to 0.6.0 did not record this.
@@ -62,10 +63,27 @@ impl fmt::Display for Dependency {
     }
 }
 
+/// Why stored results do not describe the present application.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Change {
+    Certain(Dependency),
+    /// Its former or its present version is unknown.
+    Possible(Dependency),
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Change::Certain(dependency) => write!(f, "{dependency} has changed"),
+            Change::Possible(dependency) => write!(f, "{dependency} may have changed"),
+        }
+    }
+}
+
 /// A dependency has several versions if it has changed between two runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Dependencies(BTreeSet<(Dependency, String)>);
+pub struct Dependencies(pub(super) BTreeSet<(Dependency, String)>);
 
 fn is_listed(name: &OsStr, patterns: &str) -> bool {
     let name = name.to_string_lossy();
@@ -85,6 +103,42 @@ fn kind_and_target(status: &str) -> (u32, &str) {
     (kind, if kind == FileStatus::LINK { rest } else { "" })
 }
 
+/// The version of a file that was opened. `published` is what a run's folder may store about the same files.
+fn version_of_contents(files: &Files, published: &Files, path: &Path) -> String {
+    if let Err(error) = files.check_readable(path) {
+        return format!("error {}", error.raw_os_error().unwrap_or_default());
+    }
+    // A file that has changed during the run has no hash, and that of a huge file covers only its start.
+    let (Some(hash), Some(Ok(status @ FileStatus { size: ..=MAX_HASHED_BYTES, .. }))) =
+        (files.hash(path), files.status(path))
+    else {
+        return UNKNOWN.to_owned();
+    };
+
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let hash = match published.hash(path) {
+        Some(public) if public == hash => hash,
+        Some(short) if short != WITHHELD => slow_hash(Secrecy::Private, &name, hash.as_bytes()),
+        Some(_) | None => slow_hash(Secrecy::Secret, &name, hash.as_bytes()),
+    };
+    format!("{hash} {}", status.size)
+}
+
+/// The version of a folder that was listed.
+fn version_of_names(files: &Files, folder: &Path) -> String {
+    let names = match files.names(folder) {
+        Some(Ok(names)) => names,
+        Some(Err(error)) => return format!("error {}", error.raw_os_error().unwrap_or_default()),
+        None => return UNKNOWN.to_owned(),
+    };
+    let may_have_results = !origin::is_installed(folder);
+    let is_input =
+        |name: &&OsString| *name != python_caches::CACHE && !(may_have_results && is_result_folder(&folder.join(name)));
+    let inputs =
+        Vec::from_iter(names.iter().map(|(name, _)| name).filter(is_input).map(|name| name.as_encoded_bytes()));
+    hash_of_bytes(&inputs.join(&0))
+}
+
 impl Dependencies {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -97,7 +151,7 @@ impl Dependencies {
     /// The dependencies of any application. `input` is an encoding of the records that it gets.
     pub fn of_application(input: &[u8], working_folder: &Path) -> Self {
         let mut dependencies = Dependencies::default();
-        dependencies.add(Dependency::Input, super::local::hash_of_bytes(input));
+        dependencies.add(Dependency::Input, hash_of_bytes(input));
         dependencies.add(Dependency::WorkingFolder, working_folder.display().to_string());
         dependencies
     }
@@ -117,8 +171,13 @@ impl Dependencies {
         self.add(Dependency::Unrecorded, UNKNOWN.to_owned());
     }
 
-    pub fn has_unrecorded(&self) -> bool {
-        self.0.iter().any(|(dependency, _)| *dependency == Dependency::Unrecorded)
+    fn unknown(&self) -> impl Iterator<Item = &Dependency> {
+        self.0.iter().filter(|(_, version)| version == UNKNOWN).map(|(dependency, _)| dependency)
+    }
+
+    /// The first dependency that all shards must share, and that cannot be compared.
+    pub fn first_unknown(&self) -> Option<&Dependency> {
+        self.unknown().find(|dependency| self.is_shared(dependency))
     }
 
     /// Adds the variables of an application. `words` are its commands and all else that can contain a secret.
@@ -126,21 +185,26 @@ impl Dependencies {
         let mut all: Vec<String> = words.iter().map(|word| in_any_checkout(word.as_ref(), working_folder)).collect();
         for (name, value) in environment.iter().filter(|(name, _)| !is_listed(name, OF_SCHEDULERS)) {
             let value = in_any_checkout(value, working_folder);
-            let version = format!("{} {}", variables::published_hash(name, value.as_ref()), value.len());
-            self.add(Dependency::Variable(Text::of(name)), version);
-            if !is_listed(name, VARIABLES_OF_MACHINE) {
+            let published = variables::published_hash(name, value.as_ref());
+            let hash = if is_listed(name, VARIABLES_OF_MACHINE) {
+                let secrecy = if published == WITHHELD { Secrecy::Secret } else { Secrecy::Private };
+                slow_hash(secrecy, &name.to_string_lossy(), value.as_bytes())
+            } else {
+                // The short hash only lets a message name the variable. The invocation has the full hash.
                 all.push(format!("{}={value}", name.display()));
-            }
+                published
+            };
+            self.add(Dependency::Variable(Text::of(name)), format!("{hash} {}", value.len()));
         }
 
         // One hash covers all secrets, so a guess has to be right about all of them at once.
-        self.add(Dependency::Invocation, slow_hash("invocation", all.join("\0").as_bytes()));
+        self.add(Dependency::Invocation, slow_hash(Secrecy::Secret, "invocation", all.join("\0").as_bytes()));
     }
 
     /// Adds each answer that `machine` has given about a real file. The identity of a campaign already covers the mounted files.
     pub fn add_files(&mut self, machine: &Machine, working_folder: &Path) {
-        let files = machine.published_files();
-        let with_whole_hashes = machine.files();
+        let published = machine.published_files();
+        let files = machine.files();
         if files.is_cut {
             self.add_unrecorded();
         }
@@ -162,18 +226,13 @@ impl Dependencies {
             add(Dependency::Status, path, version);
         }
         for path in files.folders.keys() {
-            add(Dependency::Names, path, files.hash(path.path()).unwrap_or_default());
+            add(Dependency::Names, path, version_of_names(&files, path.path()));
         }
-        for (path, hash) in &files.contents {
-            let (Ok(hash), Some(Ok(status))) = (hash, files.status(path.path())) else { continue };
-            let hash = match (hash.as_deref(), with_whole_hashes.hash(path.path())) {
-                (Some(WITHHELD), Some(whole)) => {
-                    slow_hash(&path.path().file_name().unwrap_or_default().to_string_lossy(), whole.as_bytes())
-                }
-                (hash, _) => hash.unwrap_or(UNKNOWN).to_owned(),
-            };
-            add(Dependency::Contents, path, format!("{hash} {}", status.size));
-            if !origin::is_installed(path.path()) {
+        for path in files.contents.keys() {
+            add(Dependency::Contents, path, version_of_contents(&files, &published, path.path()));
+            if let Some(Ok(status)) = files.status(path.path())
+                && !origin::is_installed(path.path())
+            {
                 add(Dependency::Modified, path, status.modified.to_string());
             }
         }
@@ -186,8 +245,9 @@ impl Dependencies {
         new.chunks(size).map(|piece| Dependencies(piece.iter().cloned().collect())).collect()
     }
 
-    /// The first dependency that has another version now. `given` has the present versions of all that is not a file.
-    pub fn first_change(&self, given: &Dependencies, working_folder: &Path) -> Option<Dependency> {
+    /// The first dependency that is not known to have the same version now. `given` has the present versions of all
+    /// that is not a file.
+    pub fn first_change(&self, given: &Dependencies, working_folder: &Path) -> Option<Change> {
         let machine = Machine::default();
         for (dependency, _) in &self.0 {
             let real = |path: &Text| working_folder.join(path.path()).components().collect::<std::path::PathBuf>();
@@ -203,23 +263,21 @@ impl Dependencies {
 
         // The least dependency has the most specific name.
         let changed = self.0.difference(&now.0).chain(given.0.difference(&self.0));
-        changed.map(|(dependency, _)| dependency.clone()).min()
+        let unknown = BTreeSet::from_iter(self.unknown().chain(now.unknown()));
+        let dependency = changed.map(|(dependency, _)| dependency).chain(unknown.iter().copied()).min()?;
+        Some(if unknown.contains(dependency) { Change::Possible } else { Change::Certain }(dependency.clone()))
     }
 
     /// Whether all machines of one campaign must have the same version of a dependency.
     fn is_shared(&self, dependency: &Dependency) -> bool {
         match dependency {
-            Dependency::Input | Dependency::Invocation => true,
+            Dependency::Input | Dependency::Invocation | Dependency::Unrecorded => true,
             Dependency::Variable(name) => !is_listed(&name.0, VARIABLES_OF_MACHINE),
-            Dependency::Contents(path) | Dependency::Status(path) => {
+            Dependency::Contents(path) | Dependency::Status(path) | Dependency::Names(path) => {
                 let is_of_machine = FILES_OF_MACHINE.split(' ').any(|root| path.path().starts_with(root));
-                // Programs look for many optional files of the system. Those that they open are compared.
-                let is_looked_up_outside = matches!(dependency, Dependency::Status(_)) && path.path().is_absolute();
-                !is_of_machine && !is_looked_up_outside && !self.is_written_by_python_installer(path.path())
+                !is_of_machine && !self.is_written_by_python_installer(path.path())
             }
-            // A folder also lists the results of its own shard.
-            Dependency::Names(_) => false,
-            Dependency::WorkingFolder | Dependency::Modified(_) | Dependency::Unrecorded => false,
+            Dependency::WorkingFolder | Dependency::Modified(_) => false,
         }
     }
 
@@ -233,11 +291,7 @@ impl Dependencies {
         let is_script = folder.ends_with("bin") && self.0.iter().any(|(dependency, _)| *dependency == settings);
         let is_of_package =
             has_extension(path, "pth") || has_extension(folder, "dist-info") || name.starts_with("__editable__");
-        has_extension(path, "pyc")
-            || name == super::python_caches::CACHE
-            || name == VIRTUALENV
-            || is_script
-            || is_of_package
+        has_extension(path, "pyc") || name == python_caches::CACHE || name == VIRTUALENV || is_script || is_of_package
     }
 
     /// The first dependency that shows that these runs did not all test the same application.
@@ -248,7 +302,7 @@ impl Dependencies {
             let compared = if is_status { kind_and_target(version) } else { (0, version.as_str()) };
             *versions.entry(dependency).or_insert(compared) != compared && self.is_shared(dependency)
         };
-        self.0.iter().find(differs).map(|(dependency, _)| dependency)
+        self.0.iter().filter(|(_, version)| version != UNKNOWN).find(differs).map(|(dependency, _)| dependency)
     }
 }
 
@@ -285,7 +339,10 @@ mod tests {
             assert_eq!(stored.first_change(&Dependencies::default(), folder.path()), None);
 
             std::fs::write(folder.path().join(file), "drop").unwrap();
-            assert_eq!(stored.first_change(&Dependencies::default(), folder.path()).unwrap().to_string(), change);
+            assert_eq!(
+                stored.first_change(&Dependencies::default(), folder.path()).unwrap().to_string(),
+                format!("{change} has changed")
+            );
         }
     }
 
@@ -310,7 +367,7 @@ mod tests {
     fn a_changed_secret_of_the_same_length_is_a_change_and_a_conflict() {
         let mut all = of_variables(&[("PARTITION_KEY", "user")]);
         let other = of_variables(&[("PARTITION_KEY", "cart")]);
-        assert_eq!(all.first_change(&other, Path::new("/")), Some(Dependency::Invocation));
+        assert_eq!(all.first_change(&other, Path::new("/")), Some(Change::Certain(Dependency::Invocation)));
         all.absorb(&other, 10);
         assert_eq!(all.first_conflict(), Some(&Dependency::Invocation));
 
@@ -319,6 +376,64 @@ mod tests {
         assert_eq!(all.first_conflict(), None);
         all.absorb(&of_run(checkout("password=MADEUP12\nmode=lose").path()), 10);
         assert_eq!(all.first_conflict().unwrap().to_string(), "app");
+    }
+
+    fn conflict(first: &Dependencies, second: &Dependencies) -> Option<String> {
+        let mut all = first.clone();
+        all.absorb(second, 10);
+        all.first_conflict().map(ToString::to_string)
+    }
+
+    #[test]
+    fn files_with_equal_sizes_and_equal_short_hashes_conflict() {
+        let mut known = BTreeMap::new();
+        let mut programs = (0..).map(|number| format!("mode={number:06}"));
+        let short = |program: &str| hash_of_bytes(program.as_bytes())[..crate::machine::record::SHORT_HASH].to_owned();
+        let pair = programs.find_map(|program| Some([known.insert(short(&program), program.clone())?, program]));
+
+        let [first, second] = pair.unwrap().map(|program| of_run(checkout(&program).path()));
+        assert_eq!(conflict(&first, &second).unwrap(), "app");
+    }
+
+    #[test]
+    fn a_new_name_in_a_listed_folder_is_a_conflict_unless_it_holds_the_results_of_a_shard() {
+        let with = |files: &[&str]| {
+            let folder = checkout("keep");
+            for file in files.iter().map(|file| folder.path().join("plugins").join(file)) {
+                std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+                std::fs::write(file, "").unwrap();
+            }
+            conflict(&of_run(checkout("keep").path()), &of_run(folder.path()))
+        };
+        assert_eq!(with(&["out/shard-0-of-2.jsonl", "out/page.html", "target/trial/shard-1-of-2.jsonl"]), None);
+        for files in [&["skip.py"][..], &["skip/rules.py"], &["skip/rules.py", "skip/out/shard-0-of-2.jsonl"]] {
+            assert_eq!(with(files).unwrap(), "the list of files in plugins");
+        }
+    }
+
+    #[test]
+    fn a_file_that_has_changed_during_a_run_is_not_known_to_equal_anything() {
+        let folder = checkout("keep");
+        let machine = Machine::default();
+        machine.content(&folder.path().join("app")).unwrap();
+        std::fs::write(folder.path().join("app"), "another size").unwrap();
+        let mut stored = Dependencies::default();
+        stored.add_files(&machine, folder.path());
+
+        let app = Dependency::Contents(Text::of("app"));
+        assert_eq!(stored.first_unknown(), Some(&app));
+        assert_eq!(stored.first_change(&Dependencies::default(), folder.path()), Some(Change::Possible(app)));
+        assert_eq!(of_run(folder.path()).first_unknown(), None);
+    }
+
+    #[test]
+    fn a_file_or_a_link_outside_the_checkout_is_compared_too() {
+        let with =
+            |path: &str, version: &str| Dependencies([(Dependency::Status(Text::of(path)), version.to_owned())].into());
+        let differs = |path, first, second| conflict(&with(path, first), &with(path, second)).is_some();
+        assert!(differs("/etc/shop.conf", "100644 7", "missing"));
+        assert!(differs("/usr/bin/python3", "120777 python3.14", "120777 python3.15"));
+        assert!(!differs("/etc/machine-id", "100644 33", "missing"));
     }
 
     #[test]

@@ -98,6 +98,20 @@ fn shards_of_two_versions_of_an_application_are_not_merged() {
 }
 
 #[test]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
+fn shards_that_list_different_names_are_not_merged_but_each_may_have_its_own_results() {
+    let user = user("", &format!("echo *\n{COPIES_ALL}"));
+    let shard = |index| explore(&format!("--records 20 --shard {index}/2 --out shard-{index}"));
+    user.sees(&shard(0), 0, &[]);
+    user.sees(&shard(1), 0, &[]);
+    user.sees("--quiet merge shard-0 shard-1", 0, &[]);
+
+    user.write("skip-invoices.flag", "");
+    user.sees(&shard(1), 0, &[]);
+    user.sees("merge shard-0 shard-1", 14, &["the list of files in . differs between runs"]);
+}
+
+#[test]
 fn a_finished_shard_is_run_again() {
     let user = User::new();
     let line = "explore tiny.toml --runs 1 --out o";

@@ -12,7 +12,7 @@ use crate::record::determinism::OtherRun;
 use broker_types::OneLine;
 use checker::{RequirementKind, Requirements};
 use reports::Fingerprint;
-use scenarios_host::machine::Dependencies;
+use scenarios_host::machine::{Dependencies, Dependency};
 use scenarios_program::{Error, Result};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -20,9 +20,6 @@ use std::path::{Path, PathBuf};
 
 /// A sentence names at most this many shards.
 const NAMED: usize = 20;
-
-const UNKNOWN_INPUTS: &str = "The shards may have tested different programs, because the files that some runs have \
-    read are unknown, as they always are in real time. Simulate the application, or run the campaign as one shard.";
 
 type Files = BTreeSet<PathBuf>;
 
@@ -50,8 +47,8 @@ struct Contents<'a> {
     /// Whether each shard has a file that is finished.
     finished: BTreeMap<u64, bool>,
     reductions: Vec<(Reduction, &'a Path)>,
-    /// Whether a run has read files that its shard does not list.
-    has_unknown_inputs: bool,
+    /// An input whose version some shard does not have.
+    unknown_input: Option<Dependency>,
 }
 
 /// Merges the shards in `files` that have this `ci_build_id`, and returns what they have established.
@@ -61,7 +58,7 @@ struct Contents<'a> {
 pub fn merge(files: Files, ci_build_id: Option<&str>, out: Option<&Path>, output: Output) -> Result<Requirements> {
     let files = current(files, ci_build_id)?;
     let plan = common_plan(&files)?;
-    let Contents { mut copies, finished, reductions, has_unknown_inputs } = contents(&files)?;
+    let Contents { mut copies, finished, reductions, unknown_input } = contents(&files)?;
     let properties = plan.properties();
     match properties.fingerprints {
         Fingerprints::MustMatch => {}
@@ -99,8 +96,10 @@ pub fn merge(files: Files, ci_build_id: Option<&str>, out: Option<&Path>, output
         sentence(&results.unfinished_shards, shards, "unfinished; repeat a shard's command to resume it"),
     ];
     report.require(gaps.iter().flatten().map(|gap| RequirementKind::Runs.missing("shards", gap)));
-    if has_unknown_inputs && files.len() > 1 {
-        report.require([RequirementKind::Runs.missing("equal inputs", UNKNOWN_INPUTS)]);
+    if let Some(input) = &unknown_input
+        && files.len() > 1
+    {
+        report.require([RequirementKind::Runs.missing("equal inputs", &about_unknown(input))]);
     }
     if gaps == [None, None] {
         // A finished shard lacks runs only if its time was over.
@@ -194,16 +193,35 @@ fn contents(files: &Files) -> Result<Contents<'_>> {
         })?;
 
         dependencies.absorb(&reader.dependencies, usize::MAX);
+        reader.header.upgrade_dependencies(&mut dependencies);
         if let Some(changed) = dependencies.first_conflict() {
-            let advice = "give all shards the same files and variables, and run them again";
+            let advice = if matches!(changed, Dependency::Names(_)) {
+                "give all shards the same files, write logs and reports to another folder, and run the shards again"
+            } else {
+                "give all shards the same files and variables, and run them again"
+            };
             let why = format!("it cannot be merged, because {} differs between runs; {advice}", OneLine(changed));
             return Err(Error::invalid_file(file, why));
         }
         *all.finished.entry(reader.header.plan.shard.0).or_default() |= end == End::Finished;
         all.reductions.extend(reader.reductions.into_iter().map(|reduction| (reduction, file.as_path())));
     }
-    all.has_unknown_inputs = dependencies.has_unrecorded();
+    all.unknown_input = dependencies.first_unknown().cloned();
     Ok(all)
+}
+
+fn about_unknown(input: &Dependency) -> String {
+    let why = if *input == Dependency::Unrecorded {
+        "the files that some runs have read are unknown, as they always are in real time. Simulate the application"
+            .to_owned()
+    } else {
+        format!(
+            "a shard has no full hash of {}. It has changed during a run, exceeds 1 GiB, or was stored by release 0.6.0 \
+             or earlier. Run the shards again",
+            OneLine(input)
+        )
+    };
+    format!("The shards may have tested different programs, because {why}, or run the campaign as one shard.")
 }
 
 /// Adds the chosen copy of each run. Returns the errors that leave the results complete.

@@ -45,6 +45,9 @@ pub(crate) struct Header {
     /// False in releases up to 0.3.0.
     #[serde(default)]
     pub(crate) has_fix_tests: bool,
+    /// False in releases up to 0.6.0.
+    #[serde(default)]
+    has_full_hashes: bool,
 }
 
 impl Header {
@@ -69,6 +72,7 @@ impl Header {
             plan: Identity { kafka, ..plan.clone() },
             digest,
             has_fix_tests: true,
+            has_full_hashes: true,
         })
     }
 
@@ -119,11 +123,6 @@ pub(crate) enum End {
     Unfinished,
     /// The file ends inside the line with this number.
     Cut(u64),
-}
-
-pub fn is_shard(path: &Path) -> bool {
-    path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("shard-"))
-        && path.extension().is_some_and(|extension| extension == "jsonl")
 }
 
 pub(crate) struct Reader {

@@ -7,6 +7,7 @@ use crate::record::{FixTest, Record};
 use checker::RequirementKind;
 use reports::Seed;
 use reports::kinds::Standing;
+use scenarios_host::machine::Dependencies;
 use std::path::{Path, PathBuf};
 
 /// The file with which releases up to 0.5.0 marked a shard that a later command had refused to resume. A merge must not
@@ -35,6 +36,13 @@ impl Header {
             record.fix_test = FixTest::of_older_shard(&record.reproduce, record.seed);
         }
         record
+    }
+
+    /// `dependencies` are those of all shards so far, which are of one build.
+    pub(crate) fn upgrade_dependencies(&self, dependencies: &mut Dependencies) {
+        if !self.has_full_hashes {
+            dependencies.mark_short_hashes();
+        }
     }
 
     pub(crate) fn upgrade_reduction(&self, mut reduction: Reduction) -> Reduction {

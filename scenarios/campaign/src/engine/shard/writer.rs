@@ -4,7 +4,7 @@ use super::stored::refusal_of;
 use super::{DEPENDENCIES_PER_LINE, End, Header, Line, MAX_SHARDS, Reader};
 use crate::engine::Reduction;
 use crate::record::Record;
-use scenarios_host::machine::{Dependencies, Dependency};
+use scenarios_host::machine::{Change, Dependencies};
 use scenarios_program::{Error, Result};
 use scenarios_spec::ClientSpec;
 use serde::Serialize;
@@ -27,7 +27,7 @@ pub(crate) struct Writer {
     /// The dependencies that the file lists. Empty without an application.
     dependencies: Dependencies,
     /// What has changed since the earlier runs of the file, if those were discarded for that reason.
-    pub(crate) changed: Option<Dependency>,
+    pub(crate) changed: Option<Change>,
     /// If the file was of another campaign: how that campaign differs, and where its file is now.
     pub(crate) set_aside: Option<(String, PathBuf)>,
 }

@@ -5,6 +5,7 @@ use crate::error::Outcome;
 use crate::inputs::{corpus, folders};
 use clap::Args;
 use scenarios_campaign::engine::shard;
+use scenarios_host::machine::is_shard;
 use scenarios_program::{Error, Result};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -43,7 +44,7 @@ fn shard_files(paths: &[PathBuf], with_corpus: &[&PathBuf]) -> Result<BTreeSet<P
             files.insert(path.clone());
             continue;
         }
-        let found = folders::files_below(path, &shard::is_shard).map_err(|error| Error::invalid_file(path, error))?;
+        let found = folders::files_below(path, &is_shard).map_err(|error| Error::invalid_file(path, error))?;
         if found.is_empty() && !with_corpus.contains(&path) {
             let why = "it has no shard-*.jsonl; expected the folder of a campaign with --out or --shard";
             return Err(Error::invalid_file(path, why));
