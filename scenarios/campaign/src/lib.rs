@@ -6,7 +6,6 @@ extern crate scenarios_program;
 
 pub mod baseline;
 pub mod engine;
-pub mod mutants;
 pub mod plan;
 pub mod record;
 pub mod shrink;

@@ -4,6 +4,7 @@ pub mod corpus;
 pub mod crash_points;
 pub(crate) mod fixes;
 pub mod hunt;
+pub mod mutants;
 mod scenarios;
 pub mod verify;
 

@@ -84,6 +84,6 @@ fn the_report_lists_untaken_branches_and_survivors_by_file_and_line() {
     assert!(text.contains("Mutants that survived\n  Log.java:0:1:stays  never: side 1 (1 run)\n"), "{text}");
     assert!(text.contains("1 of 3 went both ways (33 %)") && text.contains("1 survived, 0 inconclusive, 2 not tested"));
 
-    let schema = serde_json::from_str(include_str!("../../../../reports/schemas/mutants.v1.json")).unwrap();
+    let schema = serde_json::from_str(include_str!("../../../../../reports/schemas/mutants.v1.json")).unwrap();
     assert!(jsonschema::draft7::is_valid(&schema, &report.json()), "{:#}", report.json());
 }
