@@ -5,13 +5,14 @@ use super::agent::lines_of;
 use broker_types::lean::LeanMap;
 use scenarios_agent::Java;
 use scenarios_file::{Installation, NO_MUTANT};
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// How many other mutants a refusal offers.
 const NEAREST: usize = 3;
 
 /// A version of Kafka in which one side of a condition, or one call, is removed.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct Mutant {
     /// The file, the line, the number of the condition or the call in that line, and `jumps`, `stays` or `skipped`.
     pub name: String,

@@ -29,15 +29,19 @@ def test_a_mutant_is_rejected_by_a_scenario_that_passes_without_it(tmp_path):
 
 
 @pytest.mark.long
-def test_shards_test_different_mutants_and_a_later_command_has_all_results(tmp_path):
+def test_shards_test_different_mutants_and_a_merge_has_all_results(tmp_path):
     words = ["dense-recovery", "--class", "LeaderEpochFileCache", "--sample", 2, "--per-mutant", 1]
+    tested = []
     for shard in range(2):
         report = mutants(tmp_path, *words, "--shard", f"{shard}/2")
-        assert sum(mutant["result"] is not None for mutant in report["mutants"]) == shard + 1
+        [own] = [mutant for mutant in report["mutants"] if mutant["result"]]
+        tested.append(own)
+        code, merged, printed = trial(tmp_path, "merge", "results")
+        assert code == [11, 0][shard], printed
+    assert merged["mutants"] in (tested, tested[::-1])
 
     stored = {file: file.read_bytes() for file in (tmp_path / "results").iterdir()}
-    merged = mutants(tmp_path, *words)
-    assert merged["mutants"] == report["mutants"]
+    assert mutants(tmp_path, *words, "--shard", "1/2") == report
     assert all(file.read_bytes() == content for file, content in stored.items())
     assert 0 < merged["both_ways"] < merged["conditions"]
     assert all(branch["name"].startswith("LeaderEpochFileCache.java:") for branch in merged["never_taken"])

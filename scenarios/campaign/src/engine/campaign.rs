@@ -49,6 +49,16 @@ pub struct Campaign {
     pub options: CampaignOptions,
 }
 
+/// Runs that may take place at the same time.
+#[derive(Clone, Copy)]
+struct Batch {
+    /// The batch has the runs of shard `.0` of `.1`.
+    shard: (u64, u64),
+    /// The number of runs in all shards; `None`: until stopped.
+    end: Option<u64>,
+    obeys_time_limit: bool,
+}
+
 /// Takes each run of this command.
 struct Recorder {
     results: Results,
@@ -175,7 +185,7 @@ impl Campaign {
         let mut errors = Vec::new();
         let shard = Writer::open(out_folder(self.options.out.as_deref()), &header, &call, &mut |mut record| {
             let is_repeated = match plan.properties().first_run {
-                FirstRun::Ordinary => false,
+                FirstRun::Ordinary | FirstRun::Controls => false,
                 FirstRun::Precondition => record.k == 0,
             };
             if !is_repeated && !results.summary.finished.contains(&record.k) {
@@ -224,7 +234,7 @@ impl Campaign {
             }
             let record = executor.record(0, &spec, run, real_time() - begun);
             let ends_campaign = match plan.properties().first_run {
-                FirstRun::Ordinary => false,
+                FirstRun::Ordinary | FirstRun::Controls => false,
                 FirstRun::Precondition => record.is_open_failure(),
             };
             if plan.has_run(0) && !recorder.results.summary.finished.contains(&0) {
@@ -235,14 +245,40 @@ impl Campaign {
             }
         }
 
-        let result = self.run_in_parallel(plan, &executor, &mut status, recorder);
+        let result = self.run_batches(plan, &executor, &mut status, recorder);
         status.clear();
         executor.workers.close();
         result
     }
 
+    fn run_batches(
+        &self,
+        plan: &Identity,
+        executor: &Arc<Executor>,
+        status: &mut Status,
+        recorder: &mut Recorder,
+    ) -> Result<()> {
+        let end = match plan.properties().first_run {
+            FirstRun::Ordinary | FirstRun::Precondition => plan.runs,
+            FirstRun::Controls => {
+                let controls = Batch { shard: (0, 1), end: Some(plan.common_runs()), obeys_time_limit: false };
+                status.expect_runs(controls.end);
+                self.run_in_parallel(controls, plan, executor, status, recorder)?;
+                if interruption().is_some() {
+                    return Ok(());
+                }
+
+                let runs = Some(plan.common_runs() + self.source.runs_after_controls());
+                status.expect_runs(Identity { runs, ..plan.clone() }.own_runs());
+                runs
+            }
+        };
+        self.run_in_parallel(Batch { shard: plan.shard, end, obeys_time_limit: true }, plan, executor, status, recorder)
+    }
+
     fn run_in_parallel(
         &self,
+        batch: Batch,
         plan: &Identity,
         executor: &Arc<Executor>,
         status: &mut Status,
@@ -251,14 +287,15 @@ impl Campaign {
         // A real-time run must end before the campaign does, or its command would stay.
         let may_abandon_runs = !matches!(self.source.clients(), ClientSpec::RealTime(_));
         let is_over = |status: &Status, summary: &Summary| {
-            interruption().is_some() || status.is_over() || self.has_enough(summary)
+            interruption().is_some() || batch.obeys_time_limit && status.is_over() || self.has_enough(summary)
         };
         let stop = Arc::new(AtomicBool::new(is_over(status, &recorder.results.summary)));
 
-        let (shard, of) = plan.shard;
+        let (shard, of) = batch.shard;
+        let count = batch.end.map(|end| end.saturating_sub(shard).div_ceil(of));
         let finished = recorder.results.summary.finished.clone();
         let executor = executor.clone();
-        let records = in_parallel(self.plan.jobs, self.plan.own_runs(), &stop, move |index| {
+        let records = in_parallel(self.plan.jobs, count, &stop, move |index| {
             let k = shard + index * of;
             if finished.contains(&k) { Ok(None) } else { executor.run(k) }
         });

@@ -26,7 +26,6 @@ mod tests;
 
 pub use campaign::{Campaign, CampaignOptions, shrink_time};
 pub use execution::{InProcessCampaign, in_order, in_parallel, serve_as_worker};
-pub(crate) use execution::{Job, Workers};
 pub(crate) use keeping::Keeping;
 pub use output::{Format, Output, Progress, create_folder, out_folder};
 pub(crate) use results::{FailingRun, Failure, Reduction, Results};

@@ -31,6 +31,7 @@ pub struct Output {
     /// [`Progress::Auto`] only if stderr is a terminal.
     pub progress: Progress,
     pub quiet: bool,
+    pub verbose: bool,
 }
 
 impl Output {

@@ -35,6 +35,12 @@ pub trait Source: Send + Sync {
         Ok(None)
     }
 
+    /// The number of runs that follow the control runs in all shards. The engine asks once those have ended, and only
+    /// if the kind of campaign has them.
+    fn runs_after_controls(&self) -> u64 {
+        0
+    }
+
     /// Takes a run from the file of a shard that is resumed.
     fn resume(&self, _record: &Record) {}
 

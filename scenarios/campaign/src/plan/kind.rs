@@ -1,6 +1,7 @@
 //! The kinds of campaign, and the properties in which the engine treats them differently.
 
 use super::{Demands, TestedFixes};
+use crate::sources::mutants::Selection;
 use serde::{Deserialize, Serialize};
 
 /// The number of runs with faults in a default hunt. They take the kinds of fault in turn.
@@ -14,6 +15,7 @@ pub enum Kind {
     Hunt { has_corpus: bool },
     Verify(Demands),
     Fixes(TestedFixes),
+    Mutants(Box<Selection>),
 }
 
 pub(crate) struct Properties {
@@ -24,16 +26,20 @@ pub(crate) struct Properties {
     pub(crate) worst_runs: WorstRuns,
     pub(crate) fingerprints: Fingerprints,
     pub(crate) empty_shard: EmptyShard,
+    pub(crate) finished_shard: FinishedShard,
     pub(crate) page: Page,
 }
 
-/// The role of run 0.
+/// The role of the runs with which a campaign begins.
 #[derive(Clone, Copy)]
 pub(crate) enum FirstRun {
     Ordinary,
-    /// Each start of each shard repeats this run, and its failure ends the campaign. If an application fails on a
+    /// Each start of each shard repeats run 0, and its failure ends the campaign. If an application fails on a
     /// healthy cluster, each fault would seem to cause that failure.
     Precondition,
+    /// Each shard begins with one run of each scenario. These runs decide which others follow, so `--time` does not end
+    /// them.
+    Controls,
 }
 
 /// Where the faults of the runs come from.
@@ -78,6 +84,15 @@ pub(crate) enum EmptyShard {
     Accepted,
 }
 
+/// What a command does with a shard that the same command has finished before.
+#[derive(Clone, Copy)]
+pub(crate) enum FinishedShard {
+    /// An old result must not stand in for a verdict that the user asks for now.
+    Repeated,
+    /// The results are a cache, which each call extends for as long as `--time` allows.
+    Continued,
+}
+
 /// The name of the HTML report.
 #[derive(Clone, Copy)]
 pub(crate) enum Page {
@@ -100,6 +115,7 @@ impl Kind {
                 worst_runs: WorstRuns::Kept,
                 fingerprints: Fingerprints::MustMatch,
                 empty_shard: EmptyShard::Refused,
+                finished_shard: FinishedShard::Repeated,
                 page: Page::Numbered,
             },
             Kind::Hunt { .. } => Properties {
@@ -110,6 +126,7 @@ impl Kind {
                 worst_runs: WorstRuns::Discarded,
                 fingerprints: Fingerprints::MayDiffer,
                 empty_shard: EmptyShard::Refused,
+                finished_shard: FinishedShard::Repeated,
                 page: Page::Unsharded("hunt.html"),
             },
             Kind::Verify(_) => Properties {
@@ -120,6 +137,7 @@ impl Kind {
                 worst_runs: WorstRuns::Discarded,
                 fingerprints: Fingerprints::MustMatch,
                 empty_shard: EmptyShard::Accepted,
+                finished_shard: FinishedShard::Repeated,
                 page: Page::Always("verify.html"),
             },
             Kind::Fixes(_) => Properties {
@@ -130,6 +148,18 @@ impl Kind {
                 worst_runs: WorstRuns::Discarded,
                 fingerprints: Fingerprints::MustMatch,
                 empty_shard: EmptyShard::Refused,
+                finished_shard: FinishedShard::Repeated,
+                page: Page::Numbered,
+            },
+            Kind::Mutants(_) => Properties {
+                command: "mutants",
+                first_run: FirstRun::Controls,
+                faults: Faults::OfScenarios,
+                failures: Failures::Measured,
+                worst_runs: WorstRuns::Discarded,
+                fingerprints: Fingerprints::MustMatch,
+                empty_shard: EmptyShard::Accepted,
+                finished_shard: FinishedShard::Continued,
                 page: Page::Numbered,
             },
         }
@@ -141,14 +171,14 @@ impl Kind {
             Kind::Hunt { has_corpus: false } => Some(1 + HUNT_RUNS),
             // Only every second run takes the next turn of the schedule.
             Kind::Hunt { has_corpus: true } => Some(1 + 2 * HUNT_RUNS),
-            Kind::Explore | Kind::Verify(_) | Kind::Fixes(_) => None,
+            Kind::Explore | Kind::Verify(_) | Kind::Fixes(_) | Kind::Mutants(_) => None,
         }
     }
 
     pub(crate) fn demands(&self) -> Option<&Demands> {
         match self {
             Kind::Verify(demands) => Some(demands),
-            Kind::Explore | Kind::Hunt { .. } | Kind::Fixes(_) => None,
+            Kind::Explore | Kind::Hunt { .. } | Kind::Fixes(_) | Kind::Mutants(_) => None,
         }
     }
 }
@@ -165,12 +195,17 @@ struct KindInHeader {
     demands: Option<Demands>,
     #[serde(skip_serializing_if = "Option::is_none")]
     fixes: Option<TestedFixes>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mutants: Option<Box<Selection>>,
 }
 
 impl From<KindInHeader> for Kind {
-    fn from(KindInHeader { is_hunt, has_corpus, demands, fixes }: KindInHeader) -> Self {
+    fn from(KindInHeader { is_hunt, has_corpus, demands, fixes, mutants }: KindInHeader) -> Self {
         let hunt = is_hunt.then_some(Kind::Hunt { has_corpus });
-        hunt.or(demands.map(Kind::Verify)).or(fixes.map(Kind::Fixes)).unwrap_or(Kind::Explore)
+        hunt.or(demands.map(Kind::Verify))
+            .or(fixes.map(Kind::Fixes))
+            .or(mutants.map(Kind::Mutants))
+            .unwrap_or(Kind::Explore)
     }
 }
 
@@ -182,6 +217,7 @@ impl From<Kind> for KindInHeader {
             Kind::Hunt { has_corpus } => KindInHeader { is_hunt: true, has_corpus, ..none },
             Kind::Verify(demands) => KindInHeader { demands: Some(demands), ..none },
             Kind::Fixes(fixes) => KindInHeader { fixes: Some(fixes), ..none },
+            Kind::Mutants(selection) => KindInHeader { mutants: Some(selection), ..none },
         }
     }
 }

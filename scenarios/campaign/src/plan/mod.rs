@@ -9,7 +9,9 @@ pub use demands::Demands;
 pub(crate) use demands::Part;
 pub(crate) use fixes::TestedFix;
 pub use fixes::TestedFixes;
-pub(crate) use kind::{EmptyShard, Failures, Faults, Fingerprints, FirstRun, Page, Properties, WorstRuns};
+pub(crate) use kind::{
+    EmptyShard, Failures, Faults, Fingerprints, FinishedShard, FirstRun, Page, Properties, WorstRuns,
+};
 pub use kind::{HUNT_RUNS, Kind};
 
 use crate::swarm;
@@ -164,10 +166,11 @@ impl Identity {
     }
 
     /// The number of runs at the start of the campaign that belong to every shard.
-    fn common_runs(&self) -> u64 {
+    pub(crate) fn common_runs(&self) -> u64 {
         match self.properties().first_run {
             FirstRun::Ordinary => 0,
             FirstRun::Precondition => 1,
+            FirstRun::Controls => self.scenarios.len() as u64,
         }
     }
 
@@ -189,6 +192,8 @@ impl Identity {
             Kind::Hunt { .. } => seed == planned || seed == seed_of(self.campaign, 0),
             // An inconclusive run gets another seed.
             Kind::Verify(_) => true,
+            // The control runs decide which scenario a mutant gets first, and with it the seed.
+            Kind::Mutants(_) => true,
         }
     }
 

@@ -125,6 +125,9 @@ pub struct Record {
     /// The result of looking for a known bug. Such a record stands for several runs, and has no verdict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) known_bug: Option<reports::campaign::known_bugs::KnownBugRuns>,
+    /// The result of all runs of a mutant. The other fields describe its first run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) mutant: Option<crate::sources::mutants::Outcome>,
 }
 
 /// The scenario of a run that no seed generates again, because it came from a corpus or from a hunt.

@@ -64,7 +64,7 @@ impl Common {
     }
 
     pub(crate) fn output(&self) -> Output {
-        Output { format: self.format, progress: self.progress(), quiet: self.quiet }
+        Output { format: self.format, progress: self.progress(), quiet: self.quiet, verbose: self.verbose }
     }
 }
 

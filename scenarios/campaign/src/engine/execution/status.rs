@@ -24,6 +24,11 @@ impl Status {
         Status { progress, runs, time, started: Instant::now(), printed: Duration::ZERO, signal: None }
     }
 
+    /// Sets the number of runs, once the first runs have decided it.
+    pub(crate) fn expect_runs(&mut self, runs: Option<u64>) {
+        self.runs = runs;
+    }
+
     pub(crate) fn is_over(&self) -> bool {
         self.time.is_some_and(|time| self.started.elapsed() >= time)
     }

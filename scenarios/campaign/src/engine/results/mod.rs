@@ -16,6 +16,7 @@ pub use summary::{FailingRun, Failure, Summary};
 
 use crate::plan::{Identity, Kind};
 use crate::record::Record;
+use crate::sources::mutants;
 use checker::Requirement;
 use fix_runs::FixRuns;
 use release_verdict::Parts;
@@ -29,6 +30,7 @@ enum Analysis {
     SummaryOnly,
     Verification(Box<Parts>),
     Fixes(FixRuns),
+    Mutants(Box<mutants::Selection>, mutants::Results),
 }
 
 pub(crate) struct Results {
@@ -52,6 +54,7 @@ impl Results {
                 Kind::Explore | Kind::Hunt { .. } => Analysis::SummaryOnly,
                 Kind::Verify(demands) => Analysis::Verification(Parts::new(demands.clone()).into()),
                 Kind::Fixes(tested) => Analysis::Fixes(FixRuns::new(tested.fixes.clone())),
+                Kind::Mutants(selection) => Analysis::Mutants(selection.clone(), mutants::Results::default()),
             },
             plan,
             summary: Summary::default(),
@@ -72,7 +75,7 @@ impl Results {
                     leaks.map(|canary| format!("Not deterministic: {}: {}", canary.name, canary.detail)).collect();
                 parts.leaks.is_empty()
             }
-            Analysis::SummaryOnly | Analysis::Fixes(_) => true,
+            Analysis::SummaryOnly | Analysis::Fixes(_) | Analysis::Mutants(..) => true,
         }
     }
 
@@ -85,6 +88,7 @@ impl Results {
             Analysis::SummaryOnly => {}
             Analysis::Verification(parts) => parts.add(record),
             Analysis::Fixes(runs) => runs.add(record, &self.plan),
+            Analysis::Mutants(_, results) => results.add(record, &self.plan.scenarios),
         }
         record.save_file(&self.summary, &self.out)
     }
@@ -92,8 +96,10 @@ impl Results {
     /// The results for people and CI servers. The caller adds its own requirements, and then publishes the report.
     pub(crate) fn report(&self) -> CampaignReport {
         match self.analysis {
-            // The parts state what a verification needs of its plan.
-            Analysis::Verification(_) => self.summary.report(&self.folders, self.is_interrupted),
+            // Their scenarios do not take turns, and their own reports state what the plan lacks.
+            Analysis::Verification(_) | Analysis::Mutants(..) => {
+                self.summary.report(&self.folders, self.is_interrupted)
+            }
             Analysis::SummaryOnly | Analysis::Fixes(_) => {
                 self.summary.report_of(&self.plan, &self.folders, self.is_interrupted)
             }
@@ -103,8 +109,8 @@ impl Results {
     /// The runs that a pass needs, and that did not take place.
     pub(crate) fn missing_runs(&self) -> Option<Requirement> {
         match self.analysis {
-            // Its parts list their own runs.
-            Analysis::Verification(_) => None,
+            // The parts of a verification list their own runs, and a report of mutants counts the untested ones.
+            Analysis::Verification(_) | Analysis::Mutants(..) => None,
             // A failure can end the runs early, and already prevents a pass.
             Analysis::SummaryOnly if self.summary.open_failures().next().is_some() => None,
             Analysis::SummaryOnly | Analysis::Fixes(_) => self.summary.missing_runs(&self.plan),

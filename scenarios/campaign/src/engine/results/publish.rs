@@ -4,6 +4,7 @@ use super::{Analysis, FixRuns, Results, Summary};
 use crate::engine::{Format, Output};
 use crate::plan::Identity;
 use crate::record::{Done, Ending};
+use crate::sources::mutants;
 use checker::{Requirement, RequirementKind, Requirements};
 use reports::text::{counted, list};
 use reports::{CampaignReport, RunReport, experiments};
@@ -26,6 +27,7 @@ impl Results {
     ) -> Requirements {
         let (printed, html, requirements) = match &self.analysis {
             Analysis::Fixes(runs) => return self.print_fixes(runs, &report, output),
+            Analysis::Mutants(selection, results) => return self.print_mutants(selection, results, &report, output),
             Analysis::Verification(parts) => {
                 let verification = parts.verdict(&self.plan, &self.summary, report);
                 let printed = self.print_verification(&verification, output);
@@ -96,6 +98,42 @@ impl Results {
             }
         }
         requirements.add(RequirementKind::Runs.held("runs", runs));
+        requirements
+    }
+
+    /// Mutation testing gives no verdict, so only a merge with missing or unfinished shards is inconclusive.
+    fn print_mutants(
+        &self,
+        selection: &mutants::Selection,
+        results: &mutants::Results,
+        campaign: &CampaignReport,
+        output: Output,
+    ) -> Requirements {
+        let mut requirements = gaps_in_runs(campaign);
+        requirements.add(RequirementKind::Runs.held("runs", self.summary.runs()));
+        if self.is_interrupted {
+            eprintln!("note: {} has the finished runs, and the same command continues", self.out.display());
+            return requirements;
+        }
+
+        let report = mutants::Report::new(selection, self.plan.campaign, results);
+        if let Some(mutant) = &selection.only
+            && report.has_no_mutant()
+        {
+            eprintln!("note: no passing scenario reaches {}", mutant.name);
+        }
+        let lists_rejected = output.verbose || selection.only.is_some();
+        let lists_untested = output.verbose || selection.sample.is_some();
+        match output.format {
+            Format::Json => outln!("{:#}", report.json()),
+            Format::Text | Format::Junit | Format::Github if output.quiet => out!("{}", report.summary()),
+            Format::Text | Format::Junit | Format::Github => out!("{}", report.text(lists_rejected, lists_untested)),
+        }
+
+        requirements.gaps().iter().for_each(|gap| eprintln!("{gap}"));
+        if self.plan.shard.1 > 1 && !output.quiet {
+            eprintln!("`trial merge` lists the results of all shards.");
+        }
         requirements
     }
 }

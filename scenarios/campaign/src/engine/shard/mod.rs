@@ -2,7 +2,7 @@
 //!
 //! A file without the last line belongs to a job that still runs or was ended early. The same command resumes it,
 //! unless the application has changed. For that decision, the file also lists what its runs have depended on. A
-//! finished shard is never resumed: its command runs it again.
+//! finished shard runs again, except one of `trial mutants`, which gives no verdict.
 //!
 //! A command for another campaign sets the file aside under a name that no merge reads, so no result is lost or taken
 //! for that campaign's. The first command gets its file back.

@@ -3,6 +3,7 @@
 use super::stored::refusal_of;
 use super::{DEPENDENCIES_PER_LINE, End, Header, Line, MAX_SHARDS, Reader};
 use crate::engine::Reduction;
+use crate::plan::FinishedShard;
 use crate::record::Record;
 use scenarios_host::machine::{Change, Dependencies};
 use scenarios_program::{Error, Result};
@@ -91,7 +92,7 @@ impl Writer {
 
     fn begin(&mut self, header: &Header, call: &Call<'_>, earlier: &mut dyn FnMut(Record)) -> io::Result<()> {
         let given = call.clients.given_dependencies();
-        if self.can_resume(call, &given)? {
+        if self.can_resume(header, call, &given)? {
             let mut reader = Reader::open(&self.path)?;
             reader.runs(&mut |record, _| earlier(record))?;
             self.file.set_len(reader.bytes)?;
@@ -112,15 +113,17 @@ impl Writer {
         }
     }
 
-    /// Whether the file is unfinished, and has runs that are known to be of the same application.
-    fn can_resume(&mut self, call: &Call<'_>, given: &Dependencies) -> io::Result<bool> {
+    /// Whether the file is to be continued, and has runs that are known to be of the same application.
+    fn can_resume(&mut self, header: &Header, call: &Call<'_>, given: &Dependencies) -> io::Result<bool> {
         // Nothing records which files a program reads in real time, so any of them may have changed.
         if self.file.metadata()?.len() == 0 || matches!(call.clients, ClientSpec::RealTime(_)) {
             return Ok(false);
         }
         let mut reader = Reader::open(&self.path)?;
-        if reader.runs(&mut |_, _| {})? == End::Finished {
-            return Ok(false);
+        let end = reader.runs(&mut |_, _| {})?;
+        match header.plan.properties().finished_shard {
+            FinishedShard::Repeated if end == End::Finished => return Ok(false),
+            FinishedShard::Repeated | FinishedShard::Continued => {}
         }
         if !given.is_empty() {
             self.changed = reader.dependencies.first_change(given, &call.clients.working_folder());

@@ -1,6 +1,7 @@
 //! The lists of `trial mutants`: the branches that are never taken, and the mutants that survive.
 
-use super::{Fate, Outcome, Results, takers};
+use super::Selection;
+use super::results::{Fate, Outcome, Results, takers};
 use reports::text::{counted, labeled, number};
 use scenarios_apache::Mutant;
 use serde::Serialize;
@@ -25,7 +26,7 @@ struct Entry {
     what: String,
 }
 
-pub struct Report<'a> {
+pub(crate) struct Report<'a> {
     results: &'a Results,
     /// By source file.
     files: BTreeMap<&'a str, Counts>,
@@ -60,12 +61,12 @@ fn list(text: &mut String, title: &str, entries: &[Entry]) {
 }
 
 impl<'a> Report<'a> {
-    /// `all` has the mutants of the chosen classes, and `chosen` those that are to be tested.
-    pub fn new(all: &'a [Mutant], chosen: &[Mutant], results: &'a Results) -> Self {
+    pub fn new(selection: &'a Selection, campaign: u64, results: &'a Results) -> Self {
+        let chosen = selection.choose(results, campaign);
         let mut report = Report { results, files: BTreeMap::new(), never_taken: Vec::new(), chosen: Vec::new() };
         let is_taken = |side| takers(results.controls.values(), side) > 0;
         let chosen: std::collections::BTreeSet<u32> = chosen.iter().map(|mutant| mutant.side).collect();
-        for mutant in all {
+        for mutant in &selection.all {
             let counts = report.files.entry(&mutant.file).or_default();
             if chosen.contains(&mutant.side) {
                 let outcome = results.outcomes.get(&mutant.name);
@@ -86,6 +87,10 @@ impl<'a> Report<'a> {
             report.never_taken.push(Entry { name: place(mutant), what });
         }
         report
+    }
+
+    pub fn has_no_mutant(&self) -> bool {
+        self.chosen.is_empty()
     }
 
     fn total(&self, count: fn(&Counts) -> u64) -> u64 {

@@ -2,24 +2,19 @@
 
 use crate::arguments::jobs::jobs_for;
 use crate::arguments::values::{parse_limit, parse_seed, parse_shard};
-use crate::arguments::{BrokerArgs, Common, Format, Progress, SettingArgs};
+use crate::arguments::{BrokerArgs, CiArgs, Common, SettingArgs};
 use crate::inputs::selection::load_scenario;
 use crate::inputs::settings::Settings;
 use clap::Args;
-use reports::text::counted;
 use scenarios_apache::{Apache, Mutant};
-use scenarios_campaign::engine::{in_parallel, interruption, watch_signals};
-use scenarios_campaign::plan::Named;
-use scenarios_campaign::sources::mutants::{Campaign, Report, Selection, Store};
+use scenarios_campaign::engine::{Campaign, CampaignOptions};
+use scenarios_campaign::plan::{Named, Plan};
+use scenarios_campaign::sources::mutants::{Mutants, Selection, of_classes};
 use scenarios_file::{NO_MUTANT, Software};
 use scenarios_program::{Error, Result};
-use scenarios_runner::clock::real_time;
-use std::io;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
 #[derive(Args, Debug, Clone)]
@@ -39,10 +34,11 @@ pub(crate) struct MutantsArgs {
     /// Starts no further mutant after this time. The same command continues later.
     #[arg(long, value_name = "TIME", value_parser = parse_limit, env = "TRIAL_TIME")]
     time: Option<Duration>,
-    /// Tests one part of the mutants: `0/4` is the first of four shards. To list all results, copy the shards' files
-    /// into one folder, and run the command without --shard.
+    /// Tests one part of the mutants: `0/4` is the first of four shards. `trial merge` lists all results.
     #[arg(long, value_name = "I/N|auto", value_parser = parse_shard)]
     shard: Option<(u64, u64)>,
+    #[command(flatten)]
+    ci: CiArgs,
     /// The folder that keeps the results.
     #[arg(long, value_name = "DIR", default_value = "target/trial/mutants")]
     out: PathBuf,
@@ -57,53 +53,6 @@ pub(crate) struct MutantsArgs {
     hang_after: Duration,
     #[command(flatten)]
     broker: BrokerArgs,
-}
-
-const PROGRESS_EVERY: Duration = Duration::from_secs(30);
-
-/// How the work of a phase is spread over the cores, and when it ends early.
-struct Pace {
-    jobs: usize,
-    /// In real time.
-    deadline: Option<Duration>,
-
-    prints_progress: bool,
-}
-
-impl Pace {
-    /// Passes each result to `store`. A signal ends the phase at once, because only finished work is stored.
-    fn run<I: Send + Sync + 'static, T: Send + 'static>(
-        &self,
-        noun: &str,
-        items: Vec<I>,
-        work: impl Fn(&I) -> io::Result<T> + Send + Sync + 'static,
-        store: &mut dyn FnMut(T) -> io::Result<()>,
-    ) -> io::Result<()> {
-        let count = items.len() as u64;
-        let is_late = || self.deadline.is_some_and(|deadline| real_time() >= deadline);
-        let stop = Arc::new(AtomicBool::new(is_late()));
-        let results = in_parallel(self.jobs, Some(count), &stop, move |index| work(&items[index as usize]));
-
-        let mut done = 0;
-        let mut printed = real_time();
-        while interruption().is_none() {
-            match results.recv_timeout(Duration::from_millis(100)) {
-                Ok(result) => {
-                    store(result?)?;
-                    done += 1;
-                }
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => break,
-            }
-            stop.store(is_late(), Ordering::Relaxed);
-            if self.prints_progress && real_time() >= printed + PROGRESS_EVERY {
-                printed = real_time();
-                eprintln!("{done} of {}", counted(count, noun));
-            }
-        }
-        stop.store(true, Ordering::Relaxed);
-        Ok(())
-    }
 }
 
 fn scenarios(args: &MutantsArgs, settings: &Settings, common: &Common) -> Result<Vec<Named>> {
@@ -122,35 +71,6 @@ fn scenarios(args: &MutantsArgs, settings: &Settings, common: &Common) -> Result
     Ok(all)
 }
 
-/// Returns the chosen mutants.
-fn execute(
-    args: &MutantsArgs,
-    campaign: &Arc<Campaign>,
-    choose: &dyn Fn(&Store) -> Vec<Mutant>,
-    pace: &Pace,
-    store: &mut Store,
-) -> io::Result<Vec<Mutant>> {
-    // The choice of mutants depends on all control runs, so --time does not end those.
-    let unlimited = Pace { deadline: None, ..*pace };
-    let shared = campaign.clone();
-    let missing = campaign.missing_controls(&store.results);
-    unlimited.run("scenario", missing, move |index| shared.run_control(*index), &mut |run| store.add_control(run))?;
-    if interruption().is_some() {
-        return Ok(Vec::new());
-    }
-
-    let chosen = choose(store);
-    let (shard, of) = args.shard.unwrap_or((0, 1));
-    let own = chosen.iter().skip(shard as usize).step_by(of as usize);
-    let is_open = |mutant: &&Mutant| args.per_mutant != Some(0) && !store.results.is_decided(campaign, mutant);
-    let open: Vec<Mutant> = own.filter(is_open).cloned().collect();
-
-    let shared = campaign.clone();
-    let results = store.results.clone();
-    pace.run("mutant", open, move |mutant| shared.test(mutant, &results), &mut |outcome| store.add_outcome(outcome))?;
-    Ok(chosen)
-}
-
 pub(crate) fn mutants(args: &MutantsArgs, common: &Common) -> Result<()> {
     let tuning = &args.broker.tuning;
     if args.broker.kafka.is_none() || tuning.no_agent || tuning.upgrade_to.is_some() {
@@ -165,38 +85,29 @@ pub(crate) fn mutants(args: &MutantsArgs, common: &Common) -> Result<()> {
         Software::BuiltIn { .. } | Software::Described(_) => unreachable!("--kafka names Apache Kafka"),
     };
 
-    let selection = Selection { classes: args.classes.clone(), sample: args.sample };
-    let all = kafka.mutants().and_then(|all| selection.of_classes(all)).map_err(Error::Usage)?;
+    let all = kafka.mutants().and_then(|all| of_classes(&args.classes, all)).map_err(Error::Usage)?;
     let only = named.map(|name| Mutant::find(&name, &all).cloned()).transpose().map_err(Error::Usage)?;
+    let selection = Selection { all, only, sample: args.sample, per_mutant: args.per_mutant };
+
     let scenarios = scenarios(args, &settings, common)?;
-    watch_signals();
-    let pace = Pace {
+    let plan = Plan {
+        campaign: args.campaign,
+        shard: args.shard.unwrap_or((0, 1)),
         jobs: jobs_for(args.jobs, scenarios.iter().map(|named| &named.scenario)),
-        deadline: args.time.map(|time| real_time().saturating_add(time)),
-
-        prints_progress: common.progress() != Progress::None,
+        compare: false,
+        ..Plan::new(scenarios)
     };
-    let campaign = Arc::new(Campaign::new(kafka, scenarios, args.campaign, args.per_mutant, args.hang_after));
-    let opened = Store::open(&args.out, &campaign, args.shard.unwrap_or((0, 1)));
-    let mut store = opened.map_err(Error::usage)?;
-
-    let choose = |store: &Store| {
-        selection.choose(only.as_ref().map_or(&all, std::slice::from_ref), &store.results, args.campaign)
+    let options = CampaignOptions {
+        time: args.time,
+        fail_fast: false,
+        out: Some(args.out.clone()),
+        saves_shard: true,
+        ci_build_id: args.ci.ci_build_id.clone(),
+        known_failures: Default::default(),
+        shrink_time: None,
+        hang_after: args.hang_after,
+        output: common.output(),
     };
-    let chosen = execute(args, &campaign, &choose, &pace, &mut store).map_err(Error::machine)?;
-    if let Some(signal) = interruption() {
-        eprintln!("note: {} has the finished runs, and the same command continues", args.out.display());
-        return Err(signal);
-    }
-    if let Some(mutant) = only.as_ref().filter(|_mutant| chosen.is_empty()) {
-        eprintln!("note: no passing scenario reaches {}", mutant.name);
-    }
-
-    let report = Report::new(&all, &chosen, &store.results);
-    match common.format {
-        Format::Json => outln!("{:#}", report.json()),
-        _ if common.quiet => out!("{}", report.summary()),
-        _ => out!("{}", report.text(common.verbose || only.is_some(), common.verbose || args.sample.is_some())),
-    }
-    Ok(())
+    let source = Arc::new(Mutants::new(kafka, &plan, selection));
+    Campaign { plan, source, options }.run().map(drop)
 }
