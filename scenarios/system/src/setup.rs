@@ -106,7 +106,7 @@ impl Deployment {
 
         // Workers read the file through this process, and nothing is left of it after a kill.
         let mut file = sim_guest::memory_file()?;
-        file.write_all(&postcard::to_allocvec(&prepared).map_err(io::Error::other)?)?;
+        file.write_all(&postcard::to_vec(&prepared).map_err(io::Error::other)?)?;
         self.prepared = Some(format!("/proc/{}/fd/{}", std::process::id(), file.into_raw_fd()).into());
         Ok(())
     }

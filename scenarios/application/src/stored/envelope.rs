@@ -29,7 +29,8 @@ impl Format {
         let mut bytes = [self.magic, &[self.version]].concat();
         serde_json::to_writer(&mut bytes, header).expect("a header has no map with compound keys");
         bytes.push(b'\n');
-        with_checksum(secrets::known().to_references(postcard::to_extend(body, bytes).expect("a vector grows")))
+        postcard::to_extend(body, &mut bytes).expect("a vector grows");
+        with_checksum(secrets::known().to_references(bytes))
     }
 
     /// Checks the magic line and the checksum, and returns the version and the content.
@@ -149,6 +150,6 @@ pub(super) mod tests {
 
     /// A file of a version that stores its fields by position.
     pub(in crate::stored) fn sealed_as(format: &Format, version: u8, fields: &impl Serialize) -> Vec<u8> {
-        with_checksum(postcard::to_extend(fields, [format.magic, &[version]].concat()).unwrap())
+        with_checksum([format.magic, &[version], &postcard::to_vec(fields).unwrap()].concat())
     }
 }

@@ -165,7 +165,7 @@ impl Library {
             }
         }
 
-        let index = postcard::to_allocvec(&(of.config.unwrap_or_default(), layers.tree)).map_err(io::Error::other)?;
+        let index = postcard::to_vec(&(of.config.unwrap_or_default(), layers.tree)).map_err(io::Error::other)?;
         self.cache.write(&self.cache.index(id), &index)?;
         self.stored(id).load()
     }

@@ -11,20 +11,14 @@ pub(crate) fn encode<T>(fact: &Observation, use_it: impl FnOnce(&[u8]) -> T) -> 
     if let Ok(payload) = postcard::to_slice(fact, &mut [0; 256]) {
         return use_it(payload);
     }
-    use_it(&postcard::to_allocvec(fact).expect("every observation has an encoding"))
+    use_it(&postcard::to_vec(fact).expect("every observation has an encoding"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use postcard::from_bytes_exact;
     use proptest::prelude::*;
-
-    fn decode(payload: &[u8]) -> Result<Observation, postcard::Error> {
-        match postcard::take_from_bytes(payload)? {
-            (fact, []) => Ok(fact),
-            _ => Err(postcard::Error::DeserializeBadEncoding),
-        }
-    }
 
     /// An observation made of `bytes`: a variant's number, then its fields.
     fn made_of(bytes: &[u8]) -> Option<Observation> {
@@ -40,7 +34,7 @@ mod tests {
         ) {
             if let Some(fact) = made_of(&[&[variant], &fields[..]].concat()) {
                 let bytes = encode(&fact, <[u8]>::to_vec);
-                let again = decode(&bytes).unwrap();
+                let again: Observation = from_bytes_exact(&bytes).unwrap();
                 prop_assert_eq!(&again, &fact);
                 prop_assert_eq!(encode(&again, <[u8]>::to_vec), bytes);
             }
@@ -53,9 +47,9 @@ mod tests {
         assert!(facts.len() > 30, "only {} variants can be made of zeros", facts.len());
         for fact in facts {
             let mut bytes = encode(&fact, <[u8]>::to_vec);
-            assert!(decode(&bytes[..bytes.len() - 1]).is_err(), "{fact}: one byte is missing");
+            assert!(from_bytes_exact::<Observation>(&bytes[..bytes.len() - 1]).is_err(), "{fact}: one byte is missing");
             bytes.push(0);
-            assert!(decode(&bytes).is_err(), "{fact}: one byte too many");
+            assert!(from_bytes_exact::<Observation>(&bytes).is_err(), "{fact}: one byte too many");
         }
     }
 }

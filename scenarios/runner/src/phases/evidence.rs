@@ -120,7 +120,7 @@ impl Notes {
 impl Evidence {
     /// Adds what the trace has not seen: the clients' own results, and what checks have found in the memory and the files of nodes.
     pub(super) fn add_to_fingerprint(&self, world: &sim::World) {
-        let history = self.recorder.since(0, postcard::to_allocvec).expect("every operation has an encoding");
+        let history = self.recorder.since(0, postcard::to_vec).expect("every operation has an encoding");
         world.trace().absorb(world.now(), &history);
         let violations = self.checks.iter().flat_map(|check| &check.violations);
         violations.for_each(|violation| world.trace().absorb(world.now(), violation.check.as_bytes()));
