@@ -432,8 +432,6 @@ pub struct Parsed {
     pub config: Config,
     /// Keys that Kafka does not have, in order.
     pub unknown: Vec<String>,
-    /// Empty, because no key has the state [`KeyState::Stored`].
-    pub stored: Vec<String>,
 }
 
 pub(crate) const VOTERS: &str = "controller.quorum.voters";
@@ -543,7 +541,6 @@ impl Config {
             settings.apply(key, value)?;
         }
         let unknown = warnings::keys_in_state(properties, None);
-        let stored = warnings::keys_in_state(properties, Some(KeyState::Stored));
         let require = |key: &str, what: &str| {
             get(key).ok_or_else(|| ConfigError { key: key.to_owned(), problem: format!("missing; expected {what}") })
         };
@@ -668,7 +665,6 @@ impl Config {
                 checks_rules: true,
             },
             unknown,
-            stored,
         })
     }
 
@@ -868,7 +864,6 @@ mod tests {
         let text = format!("{COMBINED}no.such.key=1\nlog.retention.hours=1\nlog.roll.hours=1\n");
         let parsed = Config::from_properties(&properties(&text)).unwrap();
         assert_eq!(parsed.unknown, ["no.such.key"]);
-        assert!(parsed.stored.is_empty());
         for (line, expected) in [
             (
                 "min.insync.replicas=0",

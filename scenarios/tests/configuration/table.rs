@@ -113,7 +113,7 @@ fn the_page_about_configuration_matches_the_table() {
         page.split_once(MARKER).expect("the marker").0,
         MARKER,
         &section("Keys that work", "test that shows the effect", &[KeyState::Works]),
-        &section("Keys without an effect", "reason", &[KeyState::NoEffect, KeyState::Stored]),
+        &section("Keys without an effect", "reason", &[KeyState::NoEffect]),
         &section("Keys that must have their default", "reason", &[KeyState::Refused]),
     ]
     .concat();

@@ -42,8 +42,6 @@ pub enum Values {
 pub enum Support {
     /// A change takes effect with the next append, election or cleanup.
     Used,
-    /// The value is kept and described, but has no effect. No key has this state.
-    Stored,
     /// Only the default is accepted, for this reason.
     DefaultOnly(&'static str),
 }

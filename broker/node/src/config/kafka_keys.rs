@@ -14,8 +14,6 @@ pub enum KeyState {
     Works,
     /// It is accepted with a warning.
     NoEffect,
-    /// No key has this state.
-    Stored,
     /// Only the default is accepted, because ignoring another value could expose or lose data.
     Refused,
 }
@@ -141,7 +139,6 @@ mod tests {
         for key in KafkaKey::all() {
             let agrees = match TopicKey::of_broker_key(key.name).map(|(key, _)| key.support) {
                 Some(Support::Used) => key.state == KeyState::Works,
-                Some(Support::Stored) => key.state == KeyState::Stored,
                 Some(Support::DefaultOnly(reason)) => (key.state, key.note) == (KeyState::Refused, reason),
                 None if key.is_for_security() => true,
                 None => (key.state == KeyState::Works) == read.iter().any(|read| read.name == key.name),

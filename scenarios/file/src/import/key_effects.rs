@@ -84,7 +84,7 @@ pub(super) fn effect(name: &str, value: &str) -> Effect {
 
     let why = match key.state {
         KeyState::NoEffect => return Effect::NeedsApache,
-        KeyState::Refused | KeyState::Stored => key.note.to_owned(),
+        KeyState::Refused => key.note.to_owned(),
         KeyState::Works => match check_value(ConfigScope::Broker, name, value) {
             Ok(()) => return Effect::Simulated,
             Err(why) => why,
