@@ -22,6 +22,7 @@ mod raft;
 mod remote_log;
 mod transaction;
 mod transcript;
+mod watch;
 
 use broker_core::coordinator::Batch;
 use broker_types::{LeaderEpoch, Offset};

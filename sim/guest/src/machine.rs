@@ -147,23 +147,3 @@ pub(crate) fn describe(program: &Program, container: Option<&Container>) -> Vec<
     );
     setup
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_users_own_options_follow_the_pins_and_those_of_the_terminal_are_dropped() {
-        let given = [
-            ("JAVA_TOOL_OPTIONS", "-Xmx1g"),
-            ("OPENSSL_ia32cap", "1"),
-            ("SSH_TTY", "2"),
-            ("TERMS", "3"),
-            ("TERM", "4"),
-        ];
-        let all = environment(given.map(|(name, value)| (name.into(), value.into())));
-        let value = |name: &str| all.iter().find(|(known, _)| known == name).map(|(_, value)| value.to_str().unwrap());
-        assert_eq!(value("JAVA_TOOL_OPTIONS"), Some("-XX:UseAVX=2 -XX:-UsePerfData -XX:TieredStopAtLevel=1 -Xmx1g"));
-        assert_eq!(["OPENSSL_ia32cap", "SSH_TTY", "TERMS", "TERM"].map(value), [Some("1"), None, Some("3"), None]);
-    }
-}

@@ -11,5 +11,6 @@ mod guests {
     mod mounts;
     mod repeating;
     mod shared_starts;
+    mod starts;
     mod survivors;
 }

@@ -7,8 +7,9 @@ use crate::protocol::{Change, Setup};
 use crate::real_files::FileStatus;
 use std::collections::BTreeSet;
 
+/// The paths that earlier starts on a host, or other guests, have changed.
 #[derive(Default)]
-pub(crate) struct ChangedNames {
+pub struct ChangedNames {
     paths: BTreeSet<Vec<u8>>,
     /// The highest inode on the host's disk.
     pub(crate) last_inode: u32,
@@ -16,11 +17,17 @@ pub(crate) struct ChangedNames {
     pub(crate) has_replacement: bool,
 }
 
+impl FromIterator<Vec<u8>> for ChangedNames {
+    fn from_iter<I: IntoIterator<Item = Vec<u8>>>(paths: I) -> Self {
+        ChangedNames { paths: paths.into_iter().collect(), ..Self::default() }
+    }
+}
+
 impl ChangedNames {
     /// `of_host` has the messages that restore the host's files.
     pub(crate) fn new<'a>(of_host: impl Iterator<Item = &'a Setup>, mounts: &[Mount]) -> Self {
         let shared = mounts.iter().filter(|mount| matches!(mount.storage, Storage::Shared { .. }));
-        let mut names = ChangedNames { paths: shared.map(|mount| bytes(&mount.path)).collect(), ..Self::default() };
+        let mut names = ChangedNames::from_iter(shared.map(|mount| bytes(&mount.path)));
         for message in of_host {
             match message {
                 Setup::Journal { records } => changes(records).for_each(|change| names.add(change)),
@@ -49,25 +56,10 @@ impl ChangedNames {
     }
 
     /// Whether the name or a folder above it has changed. With `lists`, the names below it count too.
-    pub(crate) fn affect(&self, path: &[u8], lists: bool) -> bool {
+    pub fn affect(&self, path: &[u8], lists: bool) -> bool {
         let folder = [path.strip_suffix(b"/").unwrap_or(path), b"/"].concat();
         let mut ends = (0..folder.len()).filter(|at| folder[*at] == b'/');
         ends.any(|end| self.paths.contains(&folder[..end]))
             || lists && self.paths.range(folder.clone()..).next().is_some_and(|next| next.starts_with(&folder))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_change_affects_its_name_the_names_below_it_and_the_listings_above_it() {
-        let names = ChangedNames { paths: [b"/tmp/a".to_vec()].into(), ..ChangedNames::default() };
-        let affected = |lists| {
-            ["/", "/tmp", "/tmp/a", "/tmp/a/b", "/tmp/ab", "/tm"].map(|path| names.affect(path.as_bytes(), lists))
-        };
-        assert_eq!(affected(false), [false, false, true, true, false, false]);
-        assert_eq!(affected(true), [true, true, true, true, false, false]);
     }
 }

@@ -7,7 +7,7 @@ mod journal;
 mod listing;
 mod open_files;
 
-pub(crate) use changed_names::ChangedNames;
+pub use changed_names::ChangedNames;
 pub use joining::{DiskContent, GuestDisk, join_guests};
 pub use listing::written_files;
 pub(crate) use open_files::OpenFiles;
