@@ -11,7 +11,7 @@ use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 
 /// The player and the views, and then the files in `own`.
 pub fn script(own: &[&str]) -> String {
-    format!("'use strict';\n{}", scripts::with_pictures(&[&[scripts::EVENTS], own].concat()).0)
+    format!("'use strict';\n{}", scripts::with_pictures(&[&[scripts::EVENTS], own].concat()).into_string())
 }
 
 /// Fills the template of the page.
@@ -20,7 +20,7 @@ pub fn index(template: &'static str, engine: &str, lessons: &str) -> String {
 }
 
 pub fn style() -> String {
-    scripts::style().0
+    scripts::style().into_string()
 }
 
 /// What a step did. Times are microseconds.

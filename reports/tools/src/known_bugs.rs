@@ -1,7 +1,7 @@
 //! The table of the known bugs of a build, as text, JSON and part of a page.
 
 use crate::campaign::page::heads;
-use maud::{Markup, html};
+use maud::{Html, html};
 use reports::campaign::kinds::Share;
 use reports::campaign::known_bugs::{KnownBugRuns, Presence};
 use serde_json::{Value, json};
@@ -82,7 +82,7 @@ pub(super) fn json(all: &KnownBugs) -> Value {
     rows(all).into_iter().map(row).collect()
 }
 
-pub(super) fn table(all: &KnownBugs) -> Markup {
+pub(super) fn table(all: &KnownBugs) -> Html {
     let columns: &[&str] =
         if has_baseline(all) { &["bug", "build", "baseline", "to repeat"] } else { &["bug", "build", "to repeat"] };
     html! {

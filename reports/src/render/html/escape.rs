@@ -1,16 +1,16 @@
 //! Text in pages. Topics, groups, clients and errors can have any name, so HTML is built with `maud`, which escapes it.
 
 use crate::render::html::inline_code::code_and_prose;
-use maud::{Markup, PreEscaped, Render, html};
+use maud::{Html, ToHtml, html};
 
 /// Replaces each `{{name}}` in the fixed frame of a page. The inserted parts are not searched.
-pub fn fill(frame: &'static str, parts: &[(&str, &dyn Render)]) -> String {
+pub fn fill(frame: &'static str, parts: &[(&str, &dyn ToHtml)]) -> String {
     let mut page = String::new();
     for (index, piece) in frame.split("{{").enumerate() {
         match piece.split_once("}}") {
             Some((name, rest)) if index > 0 => {
                 for (_, part) in parts.iter().filter(|part| part.0 == name) {
-                    let text = part.render().0;
+                    let text = part.to_html().into_string();
                     page += &if matches!(name, "style" | "scripts") { text } else { without_controls(text) };
                 }
                 page.push_str(rest);
@@ -22,8 +22,8 @@ pub fn fill(frame: &'static str, parts: &[(&str, &dyn Render)]) -> String {
 }
 
 /// A whole page as the value of `srcdoc`. Its scripts need their line breaks, which [`fill`] would spell out.
-pub(crate) fn embedded(page: &str) -> Markup {
-    PreEscaped(page.render().0.replace('\n', "&#10;"))
+pub(crate) fn embedded(page: &str) -> Html {
+    Html::from_already_escaped(page.to_html().into_string().replace('\n', "&#10;"))
 }
 
 /// HTML does not allow control characters, and maud leaves them to its caller. A line break in a name could forge a line.
@@ -35,11 +35,11 @@ fn without_controls(text: String) -> String {
 }
 
 /// Text with inline code, in which every moment, such as `12.345s`, is a link to that moment.
-pub(super) fn linked(text: &str) -> Markup {
+pub(super) fn linked(text: &str) -> Html {
     code_and_prose(text, with_moments)
 }
 
-fn with_moments(text: &str) -> Markup {
+fn with_moments(text: &str) -> Html {
     let (mut parts, mut rest) = (Vec::new(), text);
     while let Some((start, end)) = moment(rest) {
         parts.push((&rest[..start], &rest[start..end]));
@@ -64,12 +64,12 @@ fn moment(text: &str) -> Option<(usize, usize)> {
 }
 
 /// JSON that can stand in a script element, because it contains no `<` and no control character.
-pub(super) fn json_in_script(value: &serde_json::Value) -> Markup {
+pub(super) fn json_in_script(value: &serde_json::Value) -> Html {
     let mut json = String::new();
     for char in value.to_string().chars() {
         if char == '<' || char.is_control() { json += &format!("\\u{:04x}", char as u32) } else { json.push(char) }
     }
-    PreEscaped(json)
+    Html::from_already_escaped(json)
 }
 
 #[cfg(test)]
@@ -81,7 +81,7 @@ mod tests {
         let hostile = "</script><img src=x onerror='alert(1)'> & \"\u{1b}\"";
         let expected = "&lt;/script&gt;&lt;img src=x onerror='alert(1)'&gt; &amp; &quot;\\u{1b}&quot;";
         assert_eq!(fill("{{a}}", &[("a", &hostile)]), expected);
-        assert_eq!(json_in_script(&serde_json::json!(["</script>"])).0, "[\"\\u003c/script>\"]");
+        assert_eq!(json_in_script(&serde_json::json!(["</script>"])).into_string(), "[\"\\u003c/script>\"]");
     }
 
     #[test]
@@ -91,18 +91,18 @@ mod tests {
 
     #[test]
     fn only_paired_backticks_become_code() {
-        assert_eq!(linked("set `<a>`").0, "set <code>&lt;a&gt;</code>");
-        assert_eq!(linked("a ` b").0, "a ` b");
+        assert_eq!(linked("set `<a>`").into_string(), "set <code>&lt;a&gt;</code>");
+        assert_eq!(linked("a ` b").into_string(), "a ` b");
     }
 
     #[test]
     fn moments_become_links() {
         assert_eq!(
-            linked("sent at 2.817s..2.819s <b>").0,
+            linked("sent at 2.817s..2.819s <b>").into_string(),
             "sent at <a href=\"#t=2.817s\">2.817s</a>..<a href=\"#t=2.819s\">2.819s</a> &lt;b&gt;"
         );
         for text in ["version 1.234", "12.34s", "a.123s", "1.234sec", "é.", "1.2345s"] {
-            assert_eq!(linked(text).0, text);
+            assert_eq!(linked(text).into_string(), text);
         }
     }
 }

@@ -6,18 +6,18 @@ use crate::analysis::failure;
 use crate::analysis::impact::{self, BrokerState, Impact, Kind, Line, Link, LinkKind, Why};
 use crate::render::html::inline_code::with_code;
 use crate::text::{moment, number, seconds};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::Duration;
 
 /// Every harm with its causes, and the figures of each topic.
-pub(super) fn section(report: &RunReport) -> Markup {
+pub(super) fn section(report: &RunReport) -> Html {
     let impact = &*report.impact();
     let mut lines = impact.lines(false);
     lines.sort_by_key(|line| !failure::exceeds_limit(report, line.entry));
 
     let details = html! { (table(&impact::table(impact, false))) (racks(impact)) };
     html! {
-        @if !lines.is_empty() || !details.0.is_empty() {
+        @if !lines.is_empty() || !details.clone().into_string().is_empty() {
             section.account aria-labelledby="impact" {
                 h2 #impact { "Client impact" }
                 ul {
@@ -34,7 +34,7 @@ pub(super) fn section(report: &RunReport) -> Markup {
 }
 
 /// For each long wait, a bar for each link of its chain.
-pub(super) fn chains(report: &RunReport) -> Markup {
+pub(super) fn chains(report: &RunReport) -> Html {
     let impact = &*report.impact();
     let chains: Vec<&Why> = impact.lines(false).iter().filter_map(|line| line.entry.why.as_ref()).collect();
 
@@ -51,7 +51,7 @@ pub(super) fn chains(report: &RunReport) -> Markup {
     }
 }
 
-fn row_of_chain(wait: &Link, link: &Link, depth: usize) -> Markup {
+fn row_of_chain(wait: &Link, link: &Link, depth: usize) -> Html {
     /// The width of the picture, in its own units.
     const WIDTH: u64 = 1000;
     const THINNEST: u64 = 5;
@@ -79,7 +79,7 @@ fn row_of_chain(wait: &Link, link: &Link, depth: usize) -> Markup {
 }
 
 /// The first row has the heads.
-fn table(rows: &[Vec<String>]) -> Markup {
+fn table(rows: &[Vec<String>]) -> Html {
     html! {
         @if let [heads, rows @ ..] = rows {
             table {
@@ -90,7 +90,7 @@ fn table(rows: &[Vec<String>]) -> Markup {
     }
 }
 
-fn racks(impact: &Impact) -> Markup {
+fn racks(impact: &Impact) -> Html {
     let mut brokers: Vec<_> = impact.brokers.iter().collect();
     let is_large = brokers.len() > FEW_BROKERS || brokers.iter().any(|broker| broker.rack.is_some());
     let Some(at) = impact.worst_moment_ms.filter(|_| is_large) else { return html! {} };

@@ -32,7 +32,7 @@ pub(crate) use data::Data;
 pub(crate) use escape::embedded;
 pub use escape::fill;
 use escape::json_in_script;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 use shown::Shown;
 use std::time::Duration;
@@ -100,13 +100,13 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
             ("head", &json_in_script(&head)),
             ("states", &STANDARD.encode(gzip(&serde_json::to_vec(&data)?)?)),
             ("events", &STANDARD.encode(events)),
-            ("scripts", &STANDARD.encode(gzip(scripts::of_report().0.as_bytes())?)),
+            ("scripts", &STANDARD.encode(gzip(scripts::of_report().into_string().as_bytes())?)),
         ],
     ))
 }
 
 /// The logs of Apache Kafka. A script shows them up to the moment of the page.
-fn node_logs(run: &RunRecord) -> std::io::Result<Markup> {
+fn node_logs(run: &RunRecord) -> std::io::Result<Html> {
     let Some(kafka) = &run.kafka else { return Ok(html! {}) };
     let lines: Vec<_> = kafka.lines().map(|line| (micros(line.at), run.node_name(line.node), &line.text)).collect();
     Ok(html! {

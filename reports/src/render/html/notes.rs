@@ -1,12 +1,12 @@
 //! The notes beside a verdict on a page.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::inline_code::with_code;
 use crate::analysis::verdict::notes::{Note, SHOWN};
 use crate::text::counted;
 
-pub fn section(all: &[Note]) -> Markup {
+pub fn section(all: &[Note]) -> Html {
     let prominent = all.iter().take(SHOWN).take_while(|note| !note.is_detail()).count();
     let (shown, rest) = all.split_at(prominent);
     let noun = if shown.is_empty() { "note" } else { "more note" };

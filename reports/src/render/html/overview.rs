@@ -15,14 +15,14 @@ use crate::model;
 use crate::render::html::inline_code::with_code;
 use crate::text::{counted, moment, number, seconds};
 use checker::Violation;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::Duration;
 
 /// A page shows at most this many lines of the timeline. More are in the terminal with `-v`.
 const MOST_LINES: usize = 60;
 
 /// The command that runs the seed again, and what identifies the run. `end` is the end of its time axis.
-pub(super) fn reproduce(report: &RunReport, end: Duration) -> Markup {
+pub(super) fn reproduce(report: &RunReport, end: Duration) -> Html {
     html! {
         @if report.notes.replay.is_some() {
             p { "This command runs the same seed with your present files and settings:" }
@@ -38,7 +38,7 @@ pub(super) fn reproduce(report: &RunReport, end: Duration) -> Markup {
 }
 
 /// What the page leaves out of a long run, and how to see it.
-pub(super) fn left_out(report: &RunReport, shown: &Shown<'_>) -> Markup {
+pub(super) fn left_out(report: &RunReport, shown: &Shown<'_>) -> Html {
     let dropped = report.run.observed_dropped;
     if shown.resolution.is_zero() && dropped == 0 {
         return html! {};
@@ -58,7 +58,7 @@ pub(super) fn left_out(report: &RunReport, shown: &Shown<'_>) -> Markup {
 }
 
 /// The life of the record that the first violation is about, or else of one whose loss was allowed.
-pub(super) fn life(report: &RunReport) -> Markup {
+pub(super) fn life(report: &RunReport) -> Html {
     let impact = report.impact();
     let lost = || impact.worst(Kind::Lost)?.record.as_ref();
     let Some(record) = failure::first_record(report).or_else(lost) else { return html! {} };
@@ -74,12 +74,12 @@ pub(super) fn life(report: &RunReport) -> Markup {
     }
 }
 
-fn timed(at: &str, what: &Markup) -> Markup {
+fn timed(at: &str, what: &Html) -> Html {
     html! { li { span { (linked(at)) } " " (what) } }
 }
 
 /// The events that mattered, in order of time.
-pub(super) fn timeline(report: &RunReport) -> Markup {
+pub(super) fn timeline(report: &RunReport) -> Html {
     html! {
         ol.story #story {
             @for (at, what) in timeline::rows(report, MOST_LINES) { (timed(&at, &linked(&what))) }
@@ -90,7 +90,7 @@ pub(super) fn timeline(report: &RunReport) -> Markup {
 }
 
 /// What a command in the simulated world printed, between the starts of the faults.
-pub(super) fn output(report: &RunReport) -> Markup {
+pub(super) fn output(report: &RunReport) -> Html {
     let run = &report.run;
     let Some(guests) = run.guests.as_ref().filter(|guests| !guests.output.is_empty()) else {
         return html! {};
@@ -99,7 +99,7 @@ pub(super) fn output(report: &RunReport) -> Markup {
     let events = guests.events.iter().map(|event| (event.at, html! { em { (event.text) } }));
     let faults = model::merged(&run.faults).into_iter();
     let faults = faults.map(|fault| (fault.from, html! { strong { (faults::phrase(&fault, run)) } }));
-    let mut lines: Vec<(Duration, Markup)> = faults.chain(events).chain(printed).collect();
+    let mut lines: Vec<(Duration, Html)> = faults.chain(events).chain(printed).collect();
     lines.sort_by_key(|(at, _)| *at);
 
     html! {
@@ -138,7 +138,7 @@ fn first_violations(report: &RunReport) -> Vec<&Violation> {
 }
 
 /// The evidence of the first violation and the first allowed finding of each check.
-pub(super) fn violations(report: &RunReport) -> Markup {
+pub(super) fn violations(report: &RunReport) -> Html {
     let details = |Violation { check, evidence, .. }: &Violation, title: &str, total: u64| {
         html! {
             details {
@@ -168,7 +168,7 @@ pub(super) fn violations(report: &RunReport) -> Markup {
 }
 
 /// How many checks passed, and all of them on request.
-pub(super) fn checks(report: &RunReport) -> Markup {
+pub(super) fn checks(report: &RunReport) -> Html {
     let summary = if report.checks.is_empty() { "No check ran".to_owned() } else { tally(&report.checks) };
     let result = |check: &CheckLine| match check.standing() {
         Standing::Passed => "passed".to_owned(),

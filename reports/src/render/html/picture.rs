@@ -4,7 +4,7 @@ use crate::analysis::states::losses::LostRecord;
 use crate::analysis::states::{Partition, Process, Replica, Role, Series, States};
 use crate::model::RunRecord;
 use crate::text::seconds;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::Duration;
 
 const WIDTH: f64 = 960.0;
@@ -39,7 +39,7 @@ impl Window {
 }
 
 /// The picture as SVG.
-pub(super) fn picture(run: &RunRecord, states: &States, partition: &Partition, lost: &[LostRecord]) -> Markup {
+pub(super) fn picture(run: &RunRecord, states: &States, partition: &Partition, lost: &[LostRecord]) -> Html {
     let replicas = &partition.replicas;
     let window = Window::of(run, partition, Duration::from_micros(states.end));
     let height = ROW * (replicas.len() as f64 + 2.0);
@@ -81,7 +81,7 @@ fn px(length: f64) -> String {
 }
 
 /// Faults as shaded areas behind the lanes.
-fn faults(svg: &mut Vec<Markup>, run: &RunRecord, window: &Window, height: f64) {
+fn faults(svg: &mut Vec<Html>, run: &RunRecord, window: &Window, height: f64) {
     let mut free_from = 0.0;
     for fault in run.faults.iter().filter(|fault| !fault.has_missed()) {
         let from = window.x(fault.onset());
@@ -102,7 +102,7 @@ fn faults(svg: &mut Vec<Markup>, run: &RunRecord, window: &Window, height: f64) 
 }
 
 /// One broker: a thick bar while it leads, a thin one while it is in sync, and hatching while its process is down.
-fn lane(svg: &mut Vec<Markup>, states: &States, replica: &Replica, top: f64, window: &Window) {
+fn lane(svg: &mut Vec<Html>, states: &States, replica: &Replica, top: f64, window: &Window) {
     let middle = top + ROW / 2.0;
     let process = states.nodes.iter().find(|node| node.name == replica.node).map(|node| &node.process);
     let downtimes =
@@ -146,7 +146,7 @@ fn spans<T, U: PartialEq + Copy>(
     spans.filter_map(|((at, look), until)| Some((Duration::from_micros(*at), until, (*look)?))).collect()
 }
 
-fn hatch(svg: &mut Vec<Markup>, window: &Window, since: Duration, until: Duration, middle: f64) {
+fn hatch(svg: &mut Vec<Html>, window: &Window, since: Duration, until: Duration, middle: f64) {
     let (from, to) = (window.x(since), window.x(until));
     if to > from {
         svg.push(html! {
@@ -156,7 +156,7 @@ fn hatch(svg: &mut Vec<Markup>, window: &Window, since: Duration, until: Duratio
     }
 }
 
-fn axis(svg: &mut Vec<Markup>, window: &Window, height: f64) {
+fn axis(svg: &mut Vec<Html>, window: &Window, height: f64) {
     let length = (window.to - window.from).as_secs_f64();
     let step = [0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1800.0, 3600.0];
     let step = step.into_iter().find(|step| length / step <= 8.0).unwrap_or(7200.0);

@@ -1,10 +1,10 @@
 //! The command that replays a run from its folder. A page can be moved, so `commands.js` inserts the present path.
 
 use crate::analysis::Replay;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// `folder` is the path of the run's folder, relative to the page.
-pub fn command(Replay { before, after, needs_project }: &Replay, folder: &str) -> Markup {
+pub fn command(Replay { before, after, needs_project }: &Replay, folder: &str) -> Html {
     html! {
         .command { pre { (before) " " (path(folder)) (after) } }
         p.soft {
@@ -17,6 +17,6 @@ pub fn command(Replay { before, after, needs_project }: &Replay, folder: &str) -
 }
 
 /// The place for the path of a folder in a command.
-pub fn path(folder: &str) -> Markup {
+pub fn path(folder: &str) -> Html {
     html! { span data-folder=(folder) { "FOLDER" } }
 }

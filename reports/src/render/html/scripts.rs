@@ -4,7 +4,7 @@
 //! must be on one line, and no string may span lines. They are removed here, with comments and indentation.
 
 use crate::render::glossary;
-use maud::{Markup, PreEscaped};
+use maud::Html;
 
 /// What every picture of a cluster needs.
 const PICTURE: &[&str] = &[
@@ -53,7 +53,7 @@ const REPORT: &[&str] = &[
     include_str!("assets/main.js"),
 ];
 
-pub fn style() -> Markup {
+pub fn style() -> Html {
     joined(&[
         include_str!("assets/style.css"),
         include_str!("assets/picture/cluster.css"),
@@ -61,30 +61,30 @@ pub fn style() -> Markup {
     ])
 }
 
-pub(super) fn of_report() -> Markup {
+pub(super) fn of_report() -> Html {
     with_pictures(REPORT)
 }
 
-pub fn of_campaign() -> Markup {
+pub fn of_campaign() -> Html {
     joined(&[include_str!("assets/dom.js"), COMMANDS, "completeCommands();"])
 }
 
-pub(crate) fn of_lesson() -> Markup {
+pub(crate) fn of_lesson() -> Html {
     with_pictures(&[include_str!("assets/lesson.js")])
 }
 
-pub(crate) fn of_live_page() -> Markup {
+pub(crate) fn of_live_page() -> Html {
     with_pictures(&[include_str!("assets/live.js")])
 }
 
-pub(crate) fn with_pictures(own: &[&str]) -> Markup {
+pub(crate) fn with_pictures(own: &[&str]) -> Html {
     let terms = glossary::terms().filter(|term| term.is_of_kafka);
     let meanings = terms.flat_map(|term| term.names().map(move |name| (name.to_lowercase(), term.meaning)));
-    let terms = format!("const TERMS = {};", super::json_in_script(&meanings.collect()).0);
+    let terms = format!("const TERMS = {};", super::json_in_script(&meanings.collect()).into_string());
     joined(&[&[terms.as_str()], PICTURE, VIEWS, own].concat())
 }
 
-fn joined(files: &[&str]) -> Markup {
+fn joined(files: &[&str]) -> Html {
     let (mut text, mut is_in_comment) = (String::new(), false);
     for mut line in files.iter().flat_map(|file| file.lines()).map(str::trim) {
         if is_in_comment || line.starts_with("/*") {
@@ -96,7 +96,7 @@ fn joined(files: &[&str]) -> Markup {
             text.push('\n');
         }
     }
-    PreEscaped(text)
+    Html::from_already_escaped(text)
 }
 
 #[cfg(test)]
@@ -104,6 +104,6 @@ mod tests {
     #[test]
     fn only_code_is_left() {
         let file = "/**\n * A.\n */\nimport { a } from './a.js';\n\nexport const b = 'http://c';\n  // D.\n  /** E. */ f(\n    * 2);";
-        assert_eq!(super::joined(&[file]).0, "const b = 'http://c';\nf(\n* 2);\n");
+        assert_eq!(super::joined(&[file]).into_string(), "const b = 'http://c';\nf(\n* 2);\n");
     }
 }

@@ -11,13 +11,13 @@ use crate::analysis::verdict::allowed::allowances;
 use crate::analysis::verdict::answer;
 use crate::text::moment;
 use checker::Verdict;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// More lines of evidence, or more notes about an application, are folded away.
 const OPEN_LINES: usize = 4;
 
 /// The verdict with its color, and the sentence that explains it.
-pub(super) fn verdict(report: &RunReport, summary: &Summary<'_>) -> Markup {
+pub(super) fn verdict(report: &RunReport, summary: &Summary<'_>) -> Html {
     let is_expected = report.verdict == report.expected;
     let (class, word) = match report.verdict {
         Verdict::Pass if is_expected && !allowances(&report.checks).is_empty() => {
@@ -47,7 +47,7 @@ pub(super) fn verdict(report: &RunReport, summary: &Summary<'_>) -> Markup {
 }
 
 /// The figures, the timeline, and what to do next.
-pub(super) fn blocks(report: &RunReport, summary: &Summary<'_>) -> Markup {
+pub(super) fn blocks(report: &RunReport, summary: &Summary<'_>) -> Html {
     let figures = Vec::from_iter(summary.figures("“Client impact”").into_iter().chain(summary.failed_checks()));
     let evidence = summary.violation.as_ref().map_or(&[][..], |cause| &cause.evidence);
     let known = (!report.known.is_empty()).then(|| ("Known", report.known.clone()));
@@ -75,7 +75,7 @@ pub(super) fn blocks(report: &RunReport, summary: &Summary<'_>) -> Markup {
     }
 }
 
-fn row((label, text): &Row) -> Markup {
+fn row((label, text): &Row) -> Html {
     let class = match *label {
         "Cause" => Some("cause"),
         "Fix" | "To shorten" | "To prevent" => Some("fix"),
@@ -84,7 +84,7 @@ fn row((label, text): &Row) -> Markup {
     html! { dt { (label) } dd class=[class] { (linked(text)) } }
 }
 
-fn event(Line { at, text, note, is_violation }: &Line) -> Markup {
+fn event(Line { at, text, note, is_violation }: &Line) -> Html {
     html! {
         li.harm[*is_violation] {
             span { (linked(&at.map_or_else(|| "…".to_owned(), moment))) } " " (linked(text))
@@ -94,7 +94,7 @@ fn event(Line { at, text, note, is_violation }: &Line) -> Markup {
 }
 
 /// A list of which only the first `open` lines are visible at first. A single further line is not worth a fold.
-fn folded(class: &str, lines: &[String], open: usize, noun: &str) -> Markup {
+fn folded(class: &str, lines: &[String], open: usize, noun: &str) -> Html {
     let (shown, rest) = lines.split_at(if lines.len() <= open + 1 { lines.len() } else { open });
     let list = |lines: &[String]| html! { ul.(class) { @for line in lines { li { (linked(line)) } } } };
     let title = if shown.is_empty() { format!("{noun}s about the clients") } else { format!("more {noun}s") };

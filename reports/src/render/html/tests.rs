@@ -353,11 +353,11 @@ fn the_fix_follows_the_verdict_unless_it_is_about_a_side_issue() {
         let entry = Entry::new(kind, None, 1, "Harm.".to_owned()).because("The cause.", Some("the remedy"));
         report.impact = Some(Impact { entries: vec![entry], ..Impact::default() });
 
-        let top = summary::blocks(&report, &Summary::new(&report, &report.impact())).0;
+        let top = summary::blocks(&report, &Summary::new(&report, &report.impact())).into_string();
         for part in ["<dd class=\"cause\">The cause.", "<dd class=\"fix\">the remedy"] {
             assert_eq!(top.contains(part), is_in_header, "{top}");
         }
-        assert!(impact::section(&report).0.contains("Harm."));
+        assert!(impact::section(&report).into_string().contains("Harm."));
     }
 }
 

@@ -1,7 +1,7 @@
 //! What the runs of a campaign did to the user's data: alone, or side by side for the values of `--compare`.
 
 use super::CampaignReport;
-use maud::{Markup, html};
+use maud::{Html, html};
 use reports::impact::{Impacts, Kind, Sample, Spread};
 use reports::text::{columns, counted, wrapped};
 use std::cmp::Reverse;
@@ -98,7 +98,7 @@ pub(super) fn text(report: &CampaignReport) -> String {
     text
 }
 
-pub(crate) fn section(report: &CampaignReport) -> Markup {
+pub(crate) fn section(report: &CampaignReport) -> Html {
     html! {
         @if !report.impact.kinds.is_empty() {
             section {
@@ -124,7 +124,7 @@ pub(crate) fn section(report: &CampaignReport) -> Markup {
 }
 
 /// The terminal's table, with a plot in each row.
-fn table_with_plots(report: &CampaignReport, table: &Table<'_>) -> Markup {
+fn table_with_plots(report: &CampaignReport, table: &Table<'_>) -> Html {
     let [heads, rows @ ..] = &table.rows[..] else { return html! {} };
     let sides = if report.compared.is_empty() { vec![("", table.impacts)] } else { sides(report) };
     let row = |cells: &[String]| {
@@ -150,7 +150,7 @@ fn table_with_plots(report: &CampaignReport, table: &Table<'_>) -> Markup {
 }
 
 /// A link to the page of the run. If the campaign has not kept that page, the seed unfolds the command of the run.
-fn worst_seed(report: &CampaignReport, run: &Sample, text: &str) -> Markup {
+fn worst_seed(report: &CampaignReport, run: &Sample, text: &str) -> Html {
     let is_worst = report.impact.worst_run().is_some_and(|worst| worst.k == run.k);
     let failure = report.failures.iter().find(|failure| failure.reproduce == run.reproduce);
     let folder = match &report.impact.folder {
@@ -167,7 +167,7 @@ fn worst_seed(report: &CampaignReport, run: &Sample, text: &str) -> Markup {
 }
 
 /// One row of dots for each side, on a common axis from 0 to `most`.
-fn plot(kind: Kind, most: u64, sides: &[(&str, &Impacts)]) -> Markup {
+fn plot(kind: Kind, most: u64, sides: &[(&str, &Impacts)]) -> Html {
     let place = |amount: u64| (u128::from(amount) * u128::from(AXIS) / u128::from(most)) as usize;
     let row = |index: usize, name: &str, spread: &Spread| {
         let (y, mut dots) = (ROW * index + 30, [0_u64; AXIS as usize + 1]);

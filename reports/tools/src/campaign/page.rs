@@ -2,7 +2,7 @@
 
 use broker_types::Mark;
 use checker::{CHECKS, CheckInfo};
-use maud::{Markup, html};
+use maud::{Html, html};
 use reports::campaign;
 use reports::campaign::kinds::Standing;
 use reports::campaign::{CampaignReport, FailureReport, ScenarioRuns, notes};
@@ -23,7 +23,7 @@ pub fn campaign_page(title: &str, report: &CampaignReport) -> String {
 }
 
 /// The same with the HTML `parts` below the title.
-pub(crate) fn page(title: &str, verdict: &str, parts: Option<Markup>, report: &CampaignReport) -> String {
+pub(crate) fn page(title: &str, verdict: &str, parts: Option<Html>, report: &CampaignReport) -> String {
     let paragraphs = |class: &str, lines: &[String]| {
         html! { @for line in lines { p.(class) { (with_code(line)) } } }
     };
@@ -74,7 +74,7 @@ pub(crate) fn page(title: &str, verdict: &str, parts: Option<Markup>, report: &C
     )
 }
 
-fn failures(report: &CampaignReport) -> Markup {
+fn failures(report: &CampaignReport) -> Html {
     let card = |class: &str, failure: &FailureReport| {
         let runs = report.scenarios.get(&failure.scenario).map_or(failure.count, |scenario| scenario.runs);
         let folder = failure.folder.as_ref().and_then(|folder| folder.rsplit('/').next());
@@ -152,22 +152,22 @@ pub(crate) fn guarantees(report: &CampaignReport) -> Vec<GuaranteeLine> {
 }
 
 impl GuaranteeLine {
-    fn row(&self) -> Markup {
+    fn row(&self) -> Html {
         let class = (self.violated_runs > 0).then_some("failure").or((self.runs == 0).then_some("inconclusive"));
         let counts = cells(&[self.cases, self.runs, self.violated_runs, self.allowed_findings]);
         html! { tr class=[class] { td { (self.check) } td { (with_code(self.guarantee)) } (counts) } }
     }
 }
 
-pub(crate) fn heads(names: &[&str]) -> Markup {
+pub(crate) fn heads(names: &[&str]) -> Html {
     html! { tr { @for name in names { th { (name) } } } }
 }
 
-pub(crate) fn cells(counts: &[u64]) -> Markup {
+pub(crate) fn cells(counts: &[u64]) -> Html {
     html! { @for count in counts { td.n { (number(*count)) } } }
 }
 
-fn faults(report: &CampaignReport, is_complete: bool) -> Markup {
+fn faults(report: &CampaignReport, is_complete: bool) -> Html {
     let mut never = report.faults_without_effect();
     never.retain(|kind| is_complete || report.faults[*kind].drawn > 0);
     html! {
@@ -184,7 +184,7 @@ fn faults(report: &CampaignReport, is_complete: bool) -> Markup {
     }
 }
 
-fn scenarios(report: &CampaignReport) -> Markup {
+fn scenarios(report: &CampaignReport) -> Html {
     let mean = |runs: &ScenarioRuns| runs.total / u32::try_from(runs.runs.max(1)).unwrap_or(u32::MAX);
     let mut all: Vec<(&String, &ScenarioRuns)> = report.scenarios.iter().collect();
     all.sort_by_key(|(_, runs)| std::cmp::Reverse(mean(runs)));
@@ -202,7 +202,7 @@ fn scenarios(report: &CampaignReport) -> Markup {
     }
 }
 
-fn never_reached(report: &CampaignReport) -> Markup {
+fn never_reached(report: &CampaignReport) -> Html {
     let missing: Vec<_> = Mark::ALL.iter().filter(|mark| !report.marks.contains_key(mark.name())).collect();
     html! {
         h2 { "Coverage points that no run reached" }

@@ -1,13 +1,13 @@
 //! The reach of a campaign on its page.
 
 use super::Reach;
-use maud::{Markup, html};
+use maud::{Html, html};
 use reports::text::{counted, number};
 
 const WIDTH: u64 = 420;
 const HEIGHT: u64 = 220;
 
-pub(crate) fn section(reach: &Reach) -> Option<Markup> {
+pub(crate) fn section(reach: &Reach) -> Option<Html> {
     let (sentence, curve) = (reach.sentence()?, reach.curve());
     let &(runs, signals) = curve.last()?;
     let points = String::from_iter(
