@@ -13,7 +13,7 @@ use std::process::ExitCode;
 
 // Features unify across a build: this looks at what is really linked, however it got in.
 const _: () = assert!(
-    !broker_types::planted::BUILT_IN,
+    !broker_planted::BUILT_IN,
     "broker-types has planted bugs in it: build the broker without feature `planted-bugs`"
 );
 

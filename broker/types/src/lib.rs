@@ -2,8 +2,6 @@
 //!
 //! Everything here is plain data that any crate may name: identifiers, offsets, epochs, times, error codes, and
 //! [`Observation`], what a node reports about itself.
-//!
-//! [`planted`] selects historic bugs that the testbed must find. They are not part of normal builds.
 
 mod batch;
 mod epoch;
@@ -13,7 +11,6 @@ pub mod lean;
 pub mod observation;
 mod offset;
 mod one_line;
-pub mod planted;
 mod time;
 
 pub use batch::{AbortedTransaction, BatchSummary, EndTransactionMarker, ProducerStamp, increment_sequence};

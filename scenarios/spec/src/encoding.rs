@@ -22,7 +22,7 @@ pub(super) mod scenario {
 
 /// As its id.
 pub(super) mod bug {
-    use broker_types::planted::Bug;
+    use broker_planted::Bug;
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

@@ -14,7 +14,7 @@ pub mod stored;
 pub use command::MUSEUM;
 pub use software::{node_software, refusals};
 
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 use reports::RunReport;
 use scenarios_application::real_time::{Addresses, Service, serve};
 use scenarios_application::simulated::Application;

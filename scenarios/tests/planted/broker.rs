@@ -6,8 +6,8 @@
 
 use broker_env::{SharedEnv, TokioEnv};
 use broker_node::{Broker, Config, parse_properties};
+use broker_planted::{Bug, plant};
 use broker_types::Silent;
-use broker_types::planted::{Bug, plant};
 use futures_util::future::{Either, select};
 use std::error::Error;
 use std::pin::pin;

@@ -20,8 +20,8 @@ use super::{
 use crate::ClientConfig;
 use crate::backoff::Backoff;
 use crate::connection::CallError;
+use broker_planted::{Bug, planted};
 use broker_types::lean::LeanMap;
-use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, TopicId, TopicIdPartition, TopicPartition};
 use bytes::Bytes;
 use std::collections::VecDeque;

@@ -27,8 +27,8 @@
 
 use super::AfterEpochBump;
 use super::batch::{Batch, BatchState, Session};
+use broker_planted::{Bug, planted};
 use broker_types::observation::{Awaited, WaitClock, WaitEnd};
-use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, MonoTime, NodeId, increment_sequence};
 use std::collections::VecDeque;
 

@@ -15,7 +15,7 @@ use crate::consumer::group::Positions;
 use crate::coordinator::{Coordinator, GROUP, TRANSACTION};
 use crate::error::{ClientError, Outcome};
 use crate::producer::{Delivery, Producer, ProducerConfig, Record, TransactionalLink};
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{ErrorCode, MonoTime, ProducerEpoch, ProducerId, TransactionalId};
 use broker_wire::messages::convert::{from_producer_epoch, from_producer_id, text, to_producer_epoch, to_producer_id};
 use broker_wire::messages::transactions::{

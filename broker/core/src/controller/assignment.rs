@@ -6,8 +6,8 @@
 //! A new target replaces a running one. Unlike in Kafka, a replica that is in both stays in `adding`, so that a cancellation removes it.
 
 use crate::metadata::PartitionRegistration;
+use broker_planted::{Bug, planted};
 use broker_types::BrokerId;
-use broker_types::planted::{Bug, planted};
 
 /// The replicas of a partition, and those among them that come and go.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -7,8 +7,8 @@
 
 use super::partition_change::{Election, PartitionChange};
 use super::{Active, ControllerConfig, ControllerResponse, Decision, Refusal, RegisterBroker, RegisterController};
+use broker_planted::{Bug, planted};
 use broker_types::observation::{Fencing, FencingReason};
-use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerEpoch, BrokerId, ErrorCode, MonoTime};
 use broker_wire::records::metadata::{
     BrokerRegistrationChangeRecord, MetadataRecord, RegisterBrokerRecord, RegisterControllerRecord,

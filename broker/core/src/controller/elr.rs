@@ -17,7 +17,7 @@
 
 use super::{Active, ControllerConfig, Refusal};
 use crate::metadata::{ELIGIBLE_LEADERS, MetadataImage, PartitionRegistration};
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{BrokerId, ErrorCode, TopicId};
 use broker_wire::records::metadata::{
     ConfigRecord, ConfigResource, ConfigResourceType, MetadataRecord, PartitionChangeRecord,

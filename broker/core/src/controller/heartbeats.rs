@@ -12,9 +12,9 @@
 
 use super::{Active, BrokerHeartbeat, ControllerConfig, ControllerResponse, Decision, HeartbeatReply, Refusal};
 use crate::metadata::MetadataImage;
+use broker_planted::{Bug, planted};
 use broker_types::lean::LeanMap;
 use broker_types::observation::{Fencing, FencingReason};
-use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerEpoch, BrokerId, MonoTime, Offset};
 
 /// The sessions of all brokers since this controller became active.

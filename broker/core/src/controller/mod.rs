@@ -43,9 +43,9 @@ pub(crate) use topics::check_name;
 
 use crate::coordinator::{Batch, Coordinator};
 use crate::metadata::{FEATURES, Feature, KRAFT_VERSION, MetadataImage};
+use broker_planted::{Bug, planted};
 use broker_types::observation::ControllerAnswered;
 use broker_types::observation::{Fencing, FencingReason, Setting};
-use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset};
 use broker_wire::records::metadata::{FeatureLevelRecord, MetadataRecord, UserScramCredentialRecord};
 use heartbeats::Sessions;

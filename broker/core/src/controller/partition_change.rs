@@ -13,8 +13,8 @@ use super::{
     ElectionType, Refusal, check_batch_size, elr,
 };
 use crate::metadata::{LOST_DIRECTORY, MetadataImage, PartitionRegistration, TopicConfigs, UNCLEAN_LEADER_ELECTION};
+use broker_planted::{Bug, planted};
 use broker_types::lean::LeanSet;
-use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, TopicId, TopicIdPartition, TopicPartition};
 use broker_wire::records::metadata::{LeaderRecoveryState, MetadataRecord, PartitionChangeRecord};
 

@@ -3,7 +3,7 @@
 use super::refusal::refused;
 use super::{GroupCoordinator, Output};
 use crate::coordinator::{Call, Transactional};
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{EndTransactionMarker, ErrorCode, ProducerStamp};
 use broker_wire::messages::groups::{OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic, TopicRef};
 use broker_wire::messages::transactions::{

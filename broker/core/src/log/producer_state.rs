@@ -12,8 +12,8 @@
 //! make a retry look new.
 
 use super::LogOffsets;
+use broker_planted::{Bug, planted};
 use broker_types::lean::LeanMap;
-use broker_types::planted::{Bug, planted};
 use broker_types::{
     AbortedTransaction, BatchSummary, EndTransactionMarker, ErrorCode, LeaderEpoch, MonoTime, Offset, ProducerEpoch,
     ProducerId, ProducerStamp, increment_sequence,

@@ -2,7 +2,7 @@
 //!
 //! Each replica decides by its own clock and its own segments. A follower also adopts the log start of its leader.
 
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{Offset, WallTime};
 
 /// What retention and the log cleaner need to know of a segment.

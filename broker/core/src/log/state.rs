@@ -1,7 +1,7 @@
 //! One log's offsets, leader epochs and producers, which change together.
 
 use super::{Ends, LeaderEpochCache, LogOffsets, ProducerState};
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{BatchSummary, LeaderEpoch, MonoTime, Offset};
 
 /// A log as storage found it on disk.

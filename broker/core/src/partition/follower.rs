@@ -2,8 +2,8 @@
 
 use super::{BatchId, FetchPosition, FetchResponse, FetchResult, InFlight, Output, PartitionMetadata, Replica, Role};
 use crate::log::remote::Prefix;
+use broker_planted::{Bug, planted};
 use broker_types::observation::{LogStart, Mark, Truncated};
-use broker_types::planted::{Bug, planted};
 use broker_types::{BatchSummary, BrokerId, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset, ReplicaRole};
 use std::time::Duration;
 use tracing::{debug, warn};

@@ -7,8 +7,8 @@ use super::{
     Replica, ReplicaConfig, RequestId, Role, TopicConfig, refusal,
 };
 use crate::log::{LogState, SequenceCheck};
+use broker_planted::{Bug, planted};
 use broker_types::observation::{Acknowledged, Mark};
-use broker_types::planted::{Bug, planted};
 use broker_types::{
     BatchSummary, BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset, ProducerStamp,
     ReplicaRole,

@@ -46,10 +46,10 @@ pub use io::{
 pub use verification::{TransactionalWrite, Verification};
 
 use crate::log::{LogState, RecoveredLog};
+use broker_planted::{Bug, planted};
 use broker_types::observation::{
     Appended, BecameFollower, BecameLeader, HighWatermark, IsrCommitted, LogStart, TransactionMarker,
 };
-use broker_types::planted::{Bug, planted};
 use broker_types::{
     AbortedTransaction, BatchSummary, BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset,
     PartitionEpoch, ReplicaRole,

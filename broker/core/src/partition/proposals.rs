@@ -3,9 +3,9 @@
 use super::isr::{IsrState, Progress};
 use super::leader::Leader;
 use super::{AlterPartitionResponse, Output, ProposalId, Replica, Role};
+use broker_planted::{Bug, planted};
 use broker_types::observation::{IsrProposed, Mark};
 use broker_types::observation::{ReplicasLagging, Setting};
-use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerEpoch, BrokerId, ErrorCode, MonoTime, Observation};
 use tracing::{debug, info};
 

@@ -2,7 +2,7 @@
 
 use super::leader::Leader;
 use super::{ConsumerFetch, FoundOffset, OffsetQuery, OffsetRequest, Output, Read, ReadLimit, Replica, Role};
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 
 impl Replica {

@@ -21,9 +21,9 @@
 
 use super::follower::FetchState;
 use super::{Output, PeerResponse, Raft, ReplicaKey, Request, Response, SendId, VoteRequest, retry_backoff};
+use broker_planted::{Bug, planted};
 use broker_types::lean::LeanMap;
 use broker_types::observation::{QuorumDiskReplaced, QuorumRejoined};
-use broker_types::planted::{Bug, planted};
 use broker_types::{DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, OffsetAndEpoch};
 use std::collections::BTreeMap;
 

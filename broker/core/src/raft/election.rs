@@ -7,9 +7,9 @@ use super::{
     RaftConfig, ReplicaKey, Request, RequestId, Response, Role, SendId, Shutdown, VoteRequest, VoteResponse, below,
     jittered, retry_backoff,
 };
+use broker_planted::{Bug, planted};
 use broker_types::lean::LeanMap;
 use broker_types::observation::{QuorumCandidate, QuorumEpoch, QuorumProspective, QuorumResigned, QuorumVote};
-use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation};
 use rand_chacha::ChaCha8Rng;
 use std::time::Duration;

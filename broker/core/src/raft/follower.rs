@@ -5,8 +5,8 @@ use super::{
     Fault, FetchOutcome, FetchRequest, FetchedRecords, Output, PeerResponse, Raft, RaftConfig, Request, Response, Role,
     SendId, Shutdown, retry_backoff,
 };
+use broker_planted::{Bug, planted};
 use broker_types::observation::{QuorumEpoch, QuorumFollower};
-use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole};
 use broker_wire::records::control::Voters;
 use rand_core::Rng;

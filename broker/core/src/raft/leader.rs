@@ -6,9 +6,9 @@ use super::{
     ProposedBatch, Raft, RaftConfig, ReplicaDescription, ReplicaKey, Reply, Request, RequestId, Response, Role, SendId,
     retry_backoff,
 };
+use broker_planted::{Bug, planted};
 use broker_types::lean::LeanMap;
 use broker_types::observation::QuorumLeader;
-use broker_types::planted::{Bug, planted};
 use broker_types::{
     DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole,
 };

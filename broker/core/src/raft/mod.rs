@@ -84,8 +84,8 @@ pub use snapshots::{SnapshotConfig, Snapshots, StoredSnapshot};
 pub use voter_changes::{VoterChange, VotersAt};
 pub use voter_set::{ReplicaKey, VoterSet};
 
+use broker_planted::{Bug, planted};
 use broker_types::observation::{HighWatermark, QuorumEpoch, QuorumResigned};
-use broker_types::planted::{Bug, planted};
 use broker_types::{
     DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole,
     TopicIdPartition,

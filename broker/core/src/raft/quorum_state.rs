@@ -1,7 +1,7 @@
 //! The epoch, vote and leader in memory and on disk, and the outputs that wait until they are durable.
 
 use super::{LeaderAndEpoch, Output, ReplicaKey};
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{LeaderEpoch, NodeId};
 use std::collections::VecDeque;
 

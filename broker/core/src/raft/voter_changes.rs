@@ -11,8 +11,8 @@
 
 use super::{Output, Raft, ReplicaKey, Role, VoterSet};
 use crate::controller::Refusal;
+use broker_planted::{Bug, planted};
 use broker_types::observation::QuorumVoters;
-use broker_types::planted::{Bug, planted};
 use broker_types::{DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset};
 use broker_wire::records::control::{RecordedVoter, VoterListener, Voters};
 use std::collections::BTreeMap;

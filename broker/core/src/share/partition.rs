@@ -6,8 +6,8 @@ mod acquire;
 
 pub use acquire::LogBatch;
 pub(super) use acquire::Wanted;
+use broker_planted::{Bug, planted};
 use broker_types::observation::{Acknowledgement, Delivery, ShareEvent, StoredRange, StoredShare, Unlock};
-use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, LeaderEpoch, MemberId, MonoTime, Offset};
 use broker_wire::messages::share::AcknowledgementBatch;
 use broker_wire::messages::share_state::WrittenState;

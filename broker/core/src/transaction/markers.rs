@@ -6,10 +6,10 @@
 use super::state::{completed, is_decided};
 use super::timeouts::Timer;
 use super::{Action, Now, Output, TransactionCoordinator};
+use broker_planted::{Bug, planted};
 use broker_types::MonoTime;
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::{Awaited, Wait, WaitEnd, Waiter};
-use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, ProducerId, TopicPartition, TransactionState, TransactionalId};
 use broker_wire::messages::transactions::{TxnMarker, WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use broker_wire::records::transactions::{TransactionLogValue, TransactionPartitions};

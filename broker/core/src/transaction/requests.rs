@@ -6,7 +6,7 @@ use super::state::{
 };
 use super::{Answer, Now, Output, TransactionCoordinator};
 use crate::coordinator::partition_of;
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{CoordinatorKind, ErrorCode, TopicName, TransactionState, TransactionalId};
 use broker_wire::Response;
 use broker_wire::messages::ApiKey;

@@ -1,7 +1,7 @@
 //! What the log of a coordinator describes: one record for each transactional id, and how one follows from another.
 
 use crate::coordinator::{Batch, Replay};
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{Observation, Offset, ProducerEpoch, ProducerId, TransactionState, TransactionalId, WallTime};
 use broker_wire::records::transactions::{TransactionLogValue, TransactionPartitions, TransactionRecord};
 use imbl::OrdMap;

@@ -2,8 +2,8 @@
 
 use super::state::is_decided;
 use super::{Now, Output, TransactionCoordinator};
+use broker_planted::{Bug, planted};
 use broker_types::observation::{Setting, TransactionTimedOut};
-use broker_types::planted::{Bug, planted};
 use broker_types::{TopicPartition, TransactionState, TransactionalId};
 use broker_wire::records::transactions::TransactionLogValue;
 use std::time::Duration;

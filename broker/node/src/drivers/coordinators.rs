@@ -14,8 +14,8 @@ use broker_core::coordinator::{Batch, Input, Machine, Now, Output, RequestId, Tr
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{AppendOrigin, Leadership, TransactionalWrite};
 use broker_env::watch;
+use broker_planted::{Bug, planted};
 use broker_types::lean::LeanMap;
-use broker_types::planted::{Bug, planted};
 use broker_types::{
     CoordinatorKind, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset, ProducerId, TopicId, TopicIdPartition,
     TopicName,

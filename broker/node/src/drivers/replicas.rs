@@ -34,8 +34,8 @@ use broker_core::partition::{
     self, AlterPartitionResponse, BatchId, FetchResponse, FetchResult, Input, Output, ProduceResult, Read, Verification,
 };
 use broker_env::watch;
+use broker_planted::{Bug, planted};
 use broker_types::observation::ReplicaRemoved;
-use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerEpoch, ErrorCode, MonoTime, Offset, TopicIdPartition, TopicPartition};
 use cleanup::Cleanup;
 use directories::Moves;

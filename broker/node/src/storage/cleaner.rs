@@ -9,7 +9,7 @@ use super::whole_file::{remove_if_there, with_suffix};
 use broker_core::log::SegmentFacts;
 use broker_core::log::compaction::{self, Decision, Keyed, Pass, Remains};
 use broker_env::SharedEnv;
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{AbortedTransaction, MonoTime, Offset};
 use broker_wire::record_batch::{
     BatchError, BatchHeader, HEADER_LEN, RecordBatch, UnpackedRecord, split_replicated_batches,

@@ -18,7 +18,7 @@ use super::segment::CopiedFiles;
 use super::segment::{LogBatch, Place, Segment, SegmentView};
 use super::verify::RecentWrites;
 use broker_env::{File, SharedEnv};
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, Offset};
 use bytes::Bytes;
 use rand_core::Rng;

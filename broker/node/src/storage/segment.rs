@@ -7,8 +7,8 @@ use super::offset_index::{OffsetEntry, OffsetIndex, OffsetIndexView, absolute, r
 use super::time_index::{TimeEntry, TimeIndex, TimeIndexView};
 use super::whole_file::{remove_if_there, with_suffix};
 use broker_env::{Disk, File, OpenMode};
+use broker_planted::{Bug, planted};
 use broker_types::lean::LeanMap;
-use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, Offset, WallTime};
 use broker_wire::record_batch::{BatchHeader, HEADER_LEN};
 use bytes::Bytes;

@@ -6,7 +6,7 @@
 
 use super::error::{Doing, StorageError};
 use broker_env::{Disk, OpenMode};
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use bytes::Bytes;
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 //! The command line of the search.
 
-use broker_types::planted::{BUILT_IN, Bug};
+use broker_planted::{BUILT_IN, Bug};
 use partition_search::{Bounds, Expectation, MAX_RECORDS, Outcome, PLANTED_BUGS, Report, search};
 use std::ops::RangeInclusive;
 use std::process::ExitCode;
@@ -79,7 +79,7 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<(Task, Bounds), 
 #[cfg_attr(not(feature = "planted-bugs"), expect(unused_variables, reason = "this build has no bugs to enable"))]
 fn search_with(bug: Option<Bug>, bounds: &Bounds) -> Report {
     #[cfg(feature = "planted-bugs")]
-    broker_types::planted::plant(bug);
+    broker_planted::plant(bug);
     search(bounds)
 }
 

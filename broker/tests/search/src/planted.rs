@@ -1,7 +1,7 @@
 //! Which planted bugs the release check must find, and why it misses the others.
 
 use Expectation::{Found, OutOfReach};
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 
 /// What a search of one record and two faults does with a planted bug.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

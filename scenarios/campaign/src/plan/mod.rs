@@ -15,8 +15,8 @@ pub(crate) use kind::{
 pub use kind::{HUNT_RUNS, Kind};
 
 use crate::swarm;
+use broker_planted::Bug;
 use broker_types::lean::LeanMap;
-use broker_types::planted::Bug;
 use checker::Requirements;
 use scenarios_file::{CatalogEntry, Scenario, Software};
 use scenarios_spec::RunSpec;

@@ -1,6 +1,6 @@
 //! Runs a seed again in another process, to detect runs that are not deterministic.
 
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 use reports::Fingerprint;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

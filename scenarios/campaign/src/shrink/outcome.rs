@@ -1,6 +1,6 @@
 //! What the search keeps of a run.
 
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 use checker::Verdict;
 use reports::RunReport;
 use scenarios_file::Scenario;

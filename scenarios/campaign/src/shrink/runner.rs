@@ -1,8 +1,8 @@
 //! Runs candidates in parallel, with the results and the cost of running them in turn.
 
 use super::outcome::Outcome;
+use broker_planted::Bug;
 use broker_types::lean::LeanMap;
-use broker_types::planted::Bug;
 use scenarios_file::Scenario;
 
 pub(super) type Simulate<'a> = &'a (dyn Fn(&Scenario, u64, Option<Bug>) -> Outcome + Sync);

@@ -2,7 +2,7 @@
 
 use super::Job;
 use super::outcome::{Ending, Outcome};
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 use reports::text::{counted, list, seconds, wrapped};
 use scenarios_file::{Node, Scenario};
 use scenarios_spec::{ClientSpec, RunSpec};

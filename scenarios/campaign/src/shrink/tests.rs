@@ -3,7 +3,7 @@
 use super::outcome::{Ending, Outcome};
 use super::shrunk::End;
 use super::{Job, RUNS, Shrunk};
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 use scenarios_file::{Node, Scenario};
 
 const LARGE: &str = r#"

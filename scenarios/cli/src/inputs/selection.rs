@@ -1,6 +1,6 @@
 //! The scenario and the planted bug that the command line names.
 
-use broker_types::planted::{BUILT_IN, Bug};
+use broker_planted::{BUILT_IN, Bug};
 use scenarios_file::{ClientKind, Diagnostics, Loaded};
 use scenarios_program::{Error, Result};
 use scenarios_runner::planted_bugs::PLANTED_BUGS;

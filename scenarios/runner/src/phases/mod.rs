@@ -97,9 +97,9 @@ pub fn run_with(
     let ended = sim::run(seed, config, move |world| async move {
         // The world runs on a thread of its own, which ends with it: bug and logger affect no other run.
         #[cfg(feature = "planted-bugs")]
-        broker_types::planted::plant(run_options.bug);
+        broker_planted::plant(run_options.bug);
         #[cfg(feature = "planted-bugs")]
-        broker_types::planted::record_in(run_options.status.reached.clone());
+        broker_planted::record_in(run_options.status.reached.clone());
         let _cpu = options::WorldCpu(run_options.status.clone());
         let _logger = run_options
             .log

@@ -2,7 +2,7 @@
 
 use crate::logs::WriteErrors;
 use crate::workloads::CustomClient;
-use broker_types::planted::{Bug, Reached};
+use broker_planted::{Bug, Reached};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};

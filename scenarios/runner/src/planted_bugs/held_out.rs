@@ -2,7 +2,7 @@
 //! scenarios and checks of `trial verify`. The scenarios that some of them name were written afterwards.
 
 use super::{PlantedBug, SWARM};
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 
 pub(super) const C17: PlantedBug = PlantedBug {
     bug: Bug::C17,

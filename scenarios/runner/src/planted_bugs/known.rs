@@ -1,7 +1,7 @@
 //! Compares a failure with the planted bugs.
 
 use super::{PLANTED_BUGS, PlantedBug};
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 use checker::Violation;
 
 /// The most bugs with similar consequences that a report names.

@@ -7,7 +7,7 @@ mod recovery;
 mod shares;
 mod tiers;
 
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 pub use known::known;
 
 const SWARM: &str = "swarm";

@@ -1,7 +1,7 @@
 //! The planted bugs that delay a recovery for as long as its fault lasts. The end of the fault hides each of them.
 
 use super::PlantedBug;
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 
 const CONTROL: &str = "no version of Kafka; a control for the deadlines of recoveries";
 

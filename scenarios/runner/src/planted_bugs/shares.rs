@@ -1,7 +1,7 @@
 //! The planted bugs of share groups.
 
 use super::PlantedBug;
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 
 pub(super) const Q01: PlantedBug = PlantedBug {
     bug: Bug::Q01,

@@ -1,7 +1,7 @@
 //! The planted bugs of tiered storage.
 
 use super::PlantedBug;
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 
 pub(super) const D07: PlantedBug = PlantedBug {
     bug: Bug::D07,

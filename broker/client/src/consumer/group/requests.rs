@@ -8,9 +8,9 @@ use crate::backoff::Backoff;
 use crate::connection::Answer;
 use crate::coordinator::coordinator_in;
 use crate::metadata_cache::NodeAddress;
+use broker_planted::{Bug, planted};
 use broker_types::lean::LeanMap;
 use broker_types::observation::Wait;
-use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, MemberId, MonoTime, NodeId, TopicId, TopicName};
 use broker_wire::messages::convert::text;
 use broker_wire::messages::groups::{

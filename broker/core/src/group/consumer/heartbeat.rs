@@ -9,7 +9,7 @@ pub(super) use crate::group::refusal::{Refusal, refuse};
 use crate::group::state::consumer_group::Consumers;
 use crate::group::{Client, GroupCoordinator, Now, Output};
 use crate::metadata::HEARTBEAT_INTERVAL;
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, MemberId, TopicName, Uuid};
 use broker_wire::messages::groups::{
     ConsumerGroupAssignment, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, Nullable,

@@ -2,9 +2,9 @@
 //! of its target.
 
 use super::{Assignment, Owned, Protocol, Roster};
+use broker_planted::{Bug, planted};
 use broker_types::MemberId;
 use broker_types::lean::{LeanMap, LeanSet};
-use broker_types::planted::{Bug, planted};
 use broker_wire::records::groups::MemberState;
 
 impl<P: Protocol> Roster<P> {

@@ -26,7 +26,7 @@ pub use offset_map::MapLimits;
 pub use pass::{Decision, Keyed, Pass, Remains};
 
 use super::{LogState, SegmentFacts};
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{Offset, WallTime};
 use std::ops::Range;
 

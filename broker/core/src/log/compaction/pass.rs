@@ -3,8 +3,8 @@
 use super::Dirty;
 use super::offset_map::{MapLimits, OffsetMap};
 use crate::log::ProducerState;
+use broker_planted::{Bug, planted};
 use broker_types::lean::{LeanMap, LeanSet};
-use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, LeaderEpoch, Offset, ProducerEpoch, ProducerId, WallTime};
 use std::ops::Range;
 

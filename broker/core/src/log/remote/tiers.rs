@@ -2,8 +2,8 @@
 
 use super::{Piece, RemoteLog, RemoteSegment};
 use crate::log::{LogState, Retention, SegmentFacts};
+use broker_planted::{Bug, planted};
 use broker_types::observation::RemoteState;
-use broker_types::planted::{Bug, planted};
 use broker_types::{LeaderEpoch, Offset, WallTime};
 use std::sync::Arc;
 

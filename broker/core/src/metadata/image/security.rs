@@ -1,7 +1,7 @@
 //! ACLs, SCRAM credentials and quotas.
 
+use broker_planted::{Bug, planted};
 use broker_types::Uuid;
-use broker_types::planted::{Bug, planted};
 use broker_wire::records::metadata::{
     AccessControlEntryRecord, Acl, ClientQuotaRecord, MetadataRecord, QuotaName, RemoveUserScramCredentialRecord,
     UserScramCredentialRecord,

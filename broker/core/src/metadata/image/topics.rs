@@ -1,7 +1,7 @@
 //! Topics and their partitions.
 
 use super::{MetadataImage, ReplayError};
-use broker_types::planted::{Bug, planted};
+use broker_planted::{Bug, planted};
 use broker_types::{
     BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionEpoch, TopicId, TopicIdPartition, TopicName, Uuid,
 };

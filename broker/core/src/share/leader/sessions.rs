@@ -5,8 +5,8 @@ use super::{ConnectionId, Output, ShareLeader, ShareRequest};
 use crate::authorizer::Operation;
 use crate::coordinator::RequestId;
 use crate::share::partition::results;
+use broker_planted::{Bug, planted};
 use broker_types::lean::{LeanMap, LeanSet};
-use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, MemberId, TopicIdPartition};
 use broker_wire::messages::share::{AcknowledgementBatch, OfTopic, ShareFetchResponse};
 

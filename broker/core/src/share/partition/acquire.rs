@@ -1,8 +1,8 @@
 //! Which records a fetch gets.
 
 use super::{Lock, Record, SharePartition, State};
+use broker_planted::{Bug, planted};
 use broker_types::observation::{ShareEvent, Unlock};
-use broker_types::planted::{Bug, planted};
 use broker_types::{MemberId, MonoTime, Offset};
 use broker_wire::messages::share::AcquiredRecords;
 use std::ops::Range;

@@ -24,10 +24,10 @@ use crate::storage::{
 use broker_core::log::remote::Prefix;
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{FetchPosition, Input, Output};
+use broker_planted::{Bug, planted};
 use broker_types::lean::LeanMap;
 use broker_types::observation::Decided;
 use broker_types::observation::ReplicaRemoved;
-use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicIdPartition, TopicPartition};
 use std::path::PathBuf;
 use std::sync::Arc;

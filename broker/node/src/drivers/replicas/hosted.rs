@@ -10,8 +10,8 @@ use crate::storage::{
 use broker_core::log::{LeaderEpochCache, RecoveredLog};
 use broker_core::partition::{BatchId, Input, PartitionMetadata, Reach, Replica, ReplicaConfig};
 use broker_env::SharedEnv;
+use broker_planted::{Bug, planted};
 use broker_types::observation::{LogLoaded, ProducerEntry, ReplicaState};
-use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, LeaderEpoch, MonoTime, Observation, Offset, TopicPartition};
 use broker_wire::record_batch::RecordBatch;
 use std::collections::VecDeque;

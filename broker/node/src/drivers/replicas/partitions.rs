@@ -14,9 +14,9 @@ use broker_core::log::{ProducerSnapshotRow, SegmentFacts};
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{BatchId, FollowerFetch, Input, Leadership, Output, PartitionMetadata, Reach};
 use broker_env::watch;
+use broker_planted::{Bug, planted};
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::observation::SegmentsDeleted;
-use broker_types::planted::{Bug, planted};
 use broker_types::{
     AbortedTransaction, BatchSummary, ErrorCode, LeaderEpoch, MonoTime, Offset, TopicIdPartition, TopicName,
     TopicPartition,

@@ -15,7 +15,7 @@ use crate::record::Record;
 use crate::sources::can_run_on;
 use crate::sources::corpus::Search;
 use crate::swarm;
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 use scenarios_application::Finished;
 use scenarios_file::{CatalogEntry, Software, kept_names};
 use scenarios_runner::black_box;

@@ -1,7 +1,7 @@
 //! The help of each command. `-h` has its usual flags and an example, and `--help` all that the command accepts.
 
 use super::command_list::section;
-use broker_types::planted::BUILT_IN;
+use broker_planted::BUILT_IN;
 use clap::{Arg, Command};
 use reports::text::lines as wrapped;
 

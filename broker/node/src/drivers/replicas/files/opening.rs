@@ -7,8 +7,8 @@ use crate::drivers::replicas::metadata;
 use crate::log_dirs::LogDirs;
 use crate::storage::{LogDirContents, OpenLog, PartitionDir, StorageError, prefix_file, read_whole, remove_durably};
 use broker_core::partition::{Output, ReplicaConfig};
+use broker_planted::{Bug, planted};
 use broker_types::observation::ReplicaDamaged;
-use broker_types::planted::{Bug, planted};
 use broker_types::{Observation, Offset, TopicId, TopicIdPartition, TopicPartition};
 use std::collections::BTreeMap;
 

@@ -6,8 +6,8 @@ use crate::drivers::replicas::hosted::{CleaningState, Frozen};
 use crate::log_dirs::number;
 use crate::storage::{CopiedFiles, LogCopy};
 use broker_core::partition::Input;
+use broker_planted::{Bug, planted};
 use broker_types::observation::{ReplicaFrozen, ReplicaOffline, ReplicaPlaced};
-use broker_types::planted::{Bug, planted};
 use broker_types::{DirectoryId, TopicIdPartition, TopicPartition};
 use std::path::PathBuf;
 

@@ -9,7 +9,7 @@ use crate::arguments::values::{parse_seed, parse_time};
 use crate::arguments::{Common, Format, Progress};
 use crate::error::Outcome;
 use crate::inputs::selection::{bug_named, selected_bug};
-use broker_types::planted::BUILT_IN;
+use broker_planted::BUILT_IN;
 use checker::{CheckOutcome, Verdict};
 use clap::{Args, Subcommand};
 use reports::CheckLine;

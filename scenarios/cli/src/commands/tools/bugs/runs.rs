@@ -2,7 +2,7 @@
 
 use super::ScoreArgs;
 use super::search::Draw;
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 use scenarios_campaign::engine::Source;
 use scenarios_campaign::plan::{Named, seed_of};
 use scenarios_campaign::sources::verify::ReleaseSuite;

@@ -7,7 +7,7 @@ use crate::arguments::jobs::jobs;
 use crate::arguments::{Common, Format, Progress};
 use crate::error;
 use crate::inputs::selection::{bug_named, selected_bug};
-use broker_types::planted::Bug;
+use broker_planted::Bug;
 use checker::Verdict;
 use reports::text::counted;
 use scenarios_program::Result;

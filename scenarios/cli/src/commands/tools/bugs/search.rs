@@ -3,8 +3,8 @@
 //! Each draw runs once without a bug. That run records which planted branches it reached. For every other bug, the run would be the
 //! same, so it counts for that bug without being repeated.
 
+use broker_planted::Bug;
 use broker_types::lean::{LeanMap, LeanSet};
-use broker_types::planted::Bug;
 use checker::Verdict;
 use scenarios_campaign::engine::{in_order, in_parallel};
 use scenarios_campaign::swarm;
