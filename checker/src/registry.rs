@@ -750,7 +750,7 @@ mod tests {
     use crate::evidence::ledger::Reason;
     use broker_types::lean::LeanSet;
 
-    const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/INVARIANTS.md");
+    const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/INVARIANTS.md");
 
     /// Replaces the text between `<!-- name -->` and `<!-- end -->`.
     fn replace_part(page: &str, name: &str, part: &str) -> String {

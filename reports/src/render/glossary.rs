@@ -57,7 +57,7 @@ mod tests {
              | term | meaning | lesson |\n|---|---|--:|\n{}",
             rows.concat()
         );
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/GLOSSARY.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/GLOSSARY.md");
         if std::env::var_os("UPDATE_DOCS").is_some() {
             std::fs::write(path, &text).unwrap();
         }
