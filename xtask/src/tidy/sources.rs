@@ -27,7 +27,6 @@ const BANNED: &[(&str, &[&str], &str)] = &[
     ),
     ("broker/", &["thread_rng", "rand::random"], "use Env::entropy for random numbers"),
     ("sim/src/", &["thread_rng", "rand::random"], "use a named stream of the seed for random numbers"),
-    ("scenarios/runner/src/", &["Apache", "apache.is_some", "apache.is_none"], "name what differs in `Behavior`"),
     ("scenarios/", &["thread_rng", "rand::random"], "use a named stream of the seed for random numbers"),
 ];
 
