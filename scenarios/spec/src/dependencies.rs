@@ -1,6 +1,7 @@
-//! What the results of an application depend on, besides its scenario and its command line.
+//! What the results of an application or of a described broker depend on, besides the scenario and the command line.
 
-use super::ClientSpec;
+use super::{ClientSpec, RunSpec};
+use scenarios_file::Software;
 use scenarios_host::machine::{Dependencies, Machine};
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -35,12 +36,19 @@ impl ClientSpec {
         }
         dependencies
     }
+}
 
-    /// The files that a simulated application has read in the run on this `machine`.
+impl RunSpec {
+    /// The files that the user's simulated programs have read in the run on this `machine`.
     pub fn dependencies_of_run(&self, machine: &Machine) -> Dependencies {
+        let runs_users_broker = match self.scenario.cluster.software {
+            Software::Described(_) => true,
+            // The identity of Apache Kafka has the hash of its jars.
+            Software::BuiltIn { .. } | Software::Apache(_) => false,
+        };
         let mut dependencies = Dependencies::default();
-        if let ClientSpec::Simulated(_) = self {
-            dependencies.add_files(machine, &self.working_folder());
+        if runs_users_broker || matches!(self.clients, ClientSpec::Simulated(_)) {
+            dependencies.add_files(machine, &self.clients.working_folder());
         }
         dependencies
     }

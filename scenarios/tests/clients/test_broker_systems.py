@@ -81,6 +81,24 @@ def test_verify_finds_a_loss_that_the_file_rules_out_and_shrinks_it_to_one_fault
     assert smallest and all(file.count("[[step]]") == 1 for file in smallest), smallest
 
 
+def test_shards_merge_only_if_the_broker_has_read_the_same_files(trial, tmp_path, kfake):
+    def shard(index, out):
+        trial(f"explore records.toml --runs 2 --shard {index}/2 --out {out} --kafka broker.toml", 0)
+
+    describe(tmp_path, kfake, "")
+    description = tmp_path / "broker.toml"
+    description.write_text(description.read_text().replace('"exec ', '"ls plugins/ >/dev/null; exec '))
+    (tmp_path / "plugins").mkdir()
+    write_scenario(tmp_path)
+    shard(0, "first")
+    shard(1, "same")
+    trial("merge first same", 0)
+
+    (tmp_path / "plugins" / "drop-records").touch()
+    shard(1, "other")
+    assert "the list of files in plugins" in trial("merge first other", 14)
+
+
 def test_a_failure_names_its_guarantee_and_replays_only_with_the_file(trial, tmp_path, kfake):
     describe(tmp_path, kfake, f"{DURABLE} --drop-writes")
     write_scenario(tmp_path, 'at = "2s"\ncrash = { node = "leader(orders-0)", down = "1s" }')

@@ -55,7 +55,7 @@ impl Executor {
         let mut record = Record::from(&Done::of(k, spec, Ending::Judged(run.report.clone().into()), took));
         record.add_spec(spec);
         if self.lists_dependencies {
-            record.dependencies = spec.clients.dependencies_of_run(&run.machine);
+            record.dependencies = spec.dependencies_of_run(&run.machine);
         }
         self.known_failures.accept(&mut record);
         self.source.complete(&mut record, spec, Some(run));

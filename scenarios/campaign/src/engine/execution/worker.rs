@@ -278,7 +278,7 @@ fn run_seed(job: &Job) -> Record {
         let (done, machine) = super::in_process::caught(job.k, &job.spec, &options);
         let mut record = Record::from(&done);
         if job.lists_dependencies {
-            record.dependencies = job.spec.clients.dependencies_of_run(&machine);
+            record.dependencies = job.spec.dependencies_of_run(&machine);
         }
         record.add_spec(&job.spec);
         record
