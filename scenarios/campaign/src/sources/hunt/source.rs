@@ -105,8 +105,9 @@ impl Source for Hunt {
 /// The runs with one kind of traffic.
 struct Lane {
     hunter: Hunter,
-    /// From its own run without faults, which is done when it is first needed. `None` if that run has not passed.
-    subject: OnceLock<Option<Subject>>,
+    /// From its own run without faults, which is done when it is first needed. `None` if that run has not passed, and
+    /// an error if the machine could not do that run.
+    subject: OnceLock<Result<Option<Subject>, String>>,
     /// That run, if it has not passed. The next run of the lane counts as this one.
     unreported: Mutex<Option<Attempt>>,
 }
@@ -116,18 +117,17 @@ impl Lane {
         self.hunter.spec(seed_of(self.hunter.base.seed, 0), Vec::new())
     }
 
-    fn subject(&self) -> Option<&Subject> {
-        let measure = || {
-            let attempt = self.hunter.attempt(self.without_faults()).ok()?;
+    fn subject(&self) -> &Result<Option<Subject>, String> {
+        self.subject.get_or_init(|| {
+            let attempt = self.hunter.attempt(self.without_faults())?;
             if !self.hunter.record(0, &attempt).is_open_failure() {
-                return Some(subject_of(&self.hunter, &attempt.run));
+                return Ok(Some(subject_of(&self.hunter, &attempt.run)));
             }
             if !self.hunter.is_interrupted() {
                 *lock(&self.unreported) = Some(attempt);
             }
-            None
-        };
-        self.subject.get_or_init(measure).as_ref()
+            Ok(None)
+        })
     }
 }
 
@@ -192,6 +192,12 @@ pub(super) struct FaultyRuns {
 }
 
 impl FaultyRuns {
+    /// What the faults of a lane aim at. If the machine failed in the lane's own run without faults, they aim at what run 0
+    /// has shown. Otherwise the lane's runs would count, although they had no faults.
+    fn subject_for<'a>(&'a self, lane: &'a Lane) -> Option<&'a Subject> {
+        lane.subject().as_ref().or(self.lanes[0].subject().as_ref()).ok()?.as_ref()
+    }
+
     fn new(mut hunter: Hunter, without_faults: &Finished, resumed: Arc<Mutex<BTreeMap<u64, Scenario>>>) -> Self {
         // A run that has failed may have had no chance to commit.
         if without_faults.report.verdict_as_simulated() == checker::Verdict::Pass {
@@ -218,7 +224,7 @@ impl FaultyRuns {
         let kinds = schedule::kinds(&subject);
 
         let lane = |hunter, subject| Lane { hunter, subject, unreported: Mutex::default() };
-        let mut lanes = vec![lane(hunter, Some(subject).into())];
+        let mut lanes = vec![lane(hunter, Ok(Some(subject)).into())];
         lanes.extend(others.into_iter().flatten().map(|hunter| lane(hunter, OnceLock::new())));
         FaultyRuns {
             lanes,
@@ -242,7 +248,7 @@ impl FaultyRuns {
     /// Adds an episode to most kept runs, but none that needs further restarts or time, or that may lose a second page cache.
     fn vary(&self, kept: Scenario, seed: u64) -> RunSpec {
         let lane @ Lane { hunter, .. } = self.lane_of(&kept);
-        let Some(subject) = lane.subject() else { return lane.without_faults() };
+        let Some(subject) = self.subject_for(lane) else { return lane.without_faults() };
         let mut steps = kept.steps;
         let more = schedule::steps(seed, seed >> 32, subject);
 
@@ -291,7 +297,7 @@ impl FaultyRuns {
         };
 
         let lane = &self.lanes[schedule::traffic(turn, self.lanes.len())];
-        let Some(subject) = lane.subject() else { return lane.without_faults() };
+        let Some(subject) = self.subject_for(lane) else { return lane.without_faults() };
 
         // Without eligible leader replicas, safe settings survive a power loss only if the other brokers stay in sync.
         let drawn = schedule::steps(seed, turn, subject);
