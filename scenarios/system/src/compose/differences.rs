@@ -73,8 +73,7 @@ impl Differences {
                 (false, true) => ("a login", "--user"),
                 (false, false) => continue,
             };
-            let reason =
-                format!("A listener of {broker} needs {what}, but the simulated cluster does so only with {flags}.");
+            let reason = format!("A listener of {broker} needs {what}, which this run does not; add {flags}.");
             report.notes.requirements.add(Unverified::ListenerSecurity.of(broker, &reason));
         }
         for service in &self.limit_memory {
