@@ -250,7 +250,8 @@ mod tests {
 
         let mut report = CampaignReport::default();
         for (k, kind) in [(1, Kind::Lost), (2, Kind::WrittenTwice)] {
-            let impact = Impact { entries: vec![Entry::new(kind, None, 5, String::new())], ..Impact::default() };
+            let mut impact = Impact::default();
+            impact.entries.push(Entry::new(kind, None, 5, String::new()));
             let run = Sample { k, seed: format!("0{k}"), reproduce: format!("run {k}"), ..Sample::default() };
             report.impact.add(&(&impact).into(), &run);
         }
