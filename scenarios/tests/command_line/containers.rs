@@ -70,6 +70,7 @@ fn a_memory_limit_a_secure_listener_and_a_power_loss_on_a_shared_volume_need_wai
 
     let backup = "  backup:
     image: shell:1
+    networks: { default: null }
     command: [sh, -c, 'trap exit TERM; while :; do sleep 1; done']
     volumes: [{ type: volume, source: data, target: /data, read_only: true }]\n";
     user.write("shop.yaml", &format!("{COMPOSE}{backup}"));

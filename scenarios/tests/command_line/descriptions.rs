@@ -125,7 +125,8 @@ fn described_topics_keep_their_replicas_and_settings() {
     let user = User::new();
     user.write("topics.txt", DESCRIBED);
     user.write("mine.toml", ONLY_CLIENTS);
-    user.sees("run mine.toml --seed 1 --config topics.txt --out out", 0, &["read 4 brokers and 1 topic"]);
+    let phrases = ["read 4 brokers and 1 topic", "add --waive broker-settings"];
+    user.sees("run mine.toml --seed 1 --config topics.txt --out out", 11, &phrases);
 
     let topic = &saved_scenario(&user)["topic"][0];
     assert_eq!(topic["replicas"].to_string(), "[[4, 1], [2, 3]]");

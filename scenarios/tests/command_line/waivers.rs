@@ -42,6 +42,7 @@ fn each_difference_needs_its_own_waiver() {
 #[test]
 fn a_setting_of_an_internal_topic_counts_only_in_a_run_that_uses_the_topic() {
     let user = user("cluster = { brokers = 2 }");
+    user.edit("short.toml", "name = 'orders'", "name = 'orders', replication-factor = 2");
     user.write("node.properties", "node.id=1");
     let run = format!("{RUN} --config node.properties");
     user.sees(&run, 0, &[]);
