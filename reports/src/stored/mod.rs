@@ -97,6 +97,8 @@ pub fn read(file: &mut dyn Read, max_bytes: u64) -> Result<RunReport, ReadError>
             fault.hit = old_targets::parse(fault.kind, &fault.target);
         }
     }
+    // The kinds of notes had another order up to 0.6.0.
+    report.notes.listed.sort();
     report.impact = Some(report.impact().into_owned());
     Ok(report)
 }

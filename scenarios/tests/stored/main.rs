@@ -232,6 +232,19 @@ fn assert_values_kept(path: &str, released: &Value, current: &Value) {
         (Value::String(released), _) if path.ends_with(".guarantee") => {
             assert_eq!(*current, released.replace("is active, writes", "is active, reads, writes"), "{path}");
         }
+        // Assumptions have become notes, whose kinds sort in another order. A limit of the search is never minor now.
+        (Value::Array(released), Value::Array(current)) if path.ends_with(".assumptions") => {
+            let migrated = |note: &Value| {
+                let kind = match note["kind"].as_str().unwrap() {
+                    "not-searched" => "not-searched",
+                    _ if note["is_minor"] == true => "detail",
+                    _ => "remark",
+                };
+                serde_json::json!({ "is_minor": kind == "detail", "kind": kind, "text": note["text"] })
+            };
+            assert_eq!(current.len(), released.len(), "{path}");
+            assert!(released.iter().all(|note| current.contains(&migrated(note))), "{path}: {current:?}");
+        }
         _ if path == "transactions-power-loss.story" => assert_eq!(current[0], released[0]),
         (Value::Object(fields), Value::Object(_)) => {
             fields.iter().for_each(|(key, value)| assert_values_kept(&format!("{path}.{key}"), value, &current[key]));

@@ -10,17 +10,17 @@ pub(crate) const SHOWN: usize = 4;
 ///
 /// In a sorted list, the notes of the first screen come first.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(from = "stored::StoredNote")]
 pub struct Note {
     pub kind: NoteKind,
     /// A whole sentence. It has no figure of one run, so that a campaign lists it once.
     pub text: String,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NoteKind {
     /// Something that may surprise the user, such as a key that the real cluster ignores too.
-    #[serde(alias = "unknown", alias = "ignored", alias = "default", alias = "setting")]
     Remark,
     /// A limit of the search, such as a kind of fault that was not drawn. Other runs might find more failures.
     NotSearched,
@@ -65,4 +65,39 @@ pub fn notes_text(all: &[Note], rest: Option<&str>, indent: usize) -> String {
 pub fn notes_json<'a>(all: impl IntoIterator<Item = &'a Note>) -> serde_json::Value {
     let entry = |note: &Note| serde_json::json!({ "is_minor": note.is_detail(), "kind": note.kind, "text": note.text });
     all.into_iter().map(entry).collect()
+}
+
+/// Reads a note of any release. Timelines, shards and the specs of runs all contain notes.
+mod stored {
+    use super::{Note, NoteKind};
+    use serde::Deserialize;
+
+    #[derive(Deserialize)]
+    pub(super) struct StoredNote {
+        /// Releases up to 0.6.0 left such a note off the first screen.
+        #[serde(default)]
+        is_minor: bool,
+        kind: StoredKind,
+        text: String,
+    }
+
+    #[derive(Deserialize)]
+    #[serde(rename_all = "kebab-case")]
+    enum StoredKind {
+        #[serde(alias = "unknown", alias = "ignored", alias = "default", alias = "setting")]
+        Remark,
+        NotSearched,
+        Detail,
+    }
+
+    impl From<StoredNote> for Note {
+        fn from(StoredNote { is_minor, kind, text }: StoredNote) -> Self {
+            let kind = match kind {
+                StoredKind::NotSearched => NoteKind::NotSearched,
+                StoredKind::Remark if !is_minor => NoteKind::Remark,
+                StoredKind::Remark | StoredKind::Detail => NoteKind::Detail,
+            };
+            kind.note(text)
+        }
+    }
 }

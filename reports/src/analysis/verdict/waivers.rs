@@ -125,7 +125,7 @@ mod tests {
     #[test]
     fn the_manual_lists_the_same_names() {
         assert!(KINDS.iter().enumerate().all(|(index, (kind, ..))| *kind as usize == index));
-        let page = include_str!("../../../../docs/WAIVERS.md");
+        let (_, page) = include_str!("../../../../docs/WAIVERS.md").split_once("## What you can waive").unwrap();
         let listed: Vec<&str> = page.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next()).collect();
         assert_eq!(listed, Vec::from_iter(forms()));
     }
