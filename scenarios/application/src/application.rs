@@ -89,7 +89,7 @@ impl Application {
     }
 
     /// What a run depended on. `read` are the files of its guests.
-    pub(super) fn inputs(&self, read: &LeanSet<PathBuf>) -> Inputs {
+    pub(crate) fn inputs(&self, read: &LeanSet<PathBuf>) -> Inputs {
         Inputs {
             command: self.command.iter().map(|word| secrets::known().hide_in_command(word)).collect(),
             check: self.options.check.as_ref().map(|line| secrets::known().hide_in_command(line)),
@@ -117,7 +117,7 @@ impl Application {
         }
     }
 
-    pub(super) fn users(&self) -> Vec<TestUser> {
+    pub(crate) fn users(&self) -> Vec<TestUser> {
         let users = self.options.users.iter().zip(&self.deployment.passwords);
         users.filter_map(|(name, password)| format!("{name}:{password}").parse().ok()).collect()
     }

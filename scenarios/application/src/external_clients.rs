@@ -1,7 +1,8 @@
 //! The state that the bridge, the input and the verdict share during one run.
 
+use crate::application::Application;
 use crate::messages::{Exchange, Grant, Input};
-use crate::{Activity, ClientSetup, Identifiers, Recording, simulated};
+use crate::{Activity, ClientSetup, Identifiers, Recording};
 use scenarios_system::Member;
 use scenarios_system::log::SharedLog;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
@@ -17,7 +18,7 @@ pub(crate) enum Source {
 pub struct ExternalClients {
     pub plan: ClientSetup,
     /// The command, if it runs inside the world.
-    pub application: Option<Arc<simulated::Application>>,
+    pub application: Option<Arc<Application>>,
     /// `None` unless the input is followed.
     pub(crate) identifiers: Option<Arc<Identifiers>>,
     source: Mutex<Option<Source>>,
@@ -30,7 +31,7 @@ impl ExternalClients {
         Arc::new(ExternalClients { plan, application: None, identifiers: None, source, activity: Arc::default() })
     }
 
-    pub(crate) fn of_guests(plan: ClientSetup, application: Arc<simulated::Application>) -> Arc<Self> {
+    pub(crate) fn of_guests(plan: ClientSetup, application: Arc<Application>) -> Arc<Self> {
         let identifiers = plan.goal.destinations().and_then(|_| Identifiers::of(&plan.goal)).map(Arc::new);
         let (source, activity) = Default::default();
         Arc::new(ExternalClients { plan, application: Some(application), identifiers, source, activity })

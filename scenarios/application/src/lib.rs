@@ -8,17 +8,19 @@
 //!
 //! A [`simulated`] application runs inside the world, too. The bridge then has no source, and no ticks.
 //!
-//! In both cases, [`input`] writes the application's records, [`activity`] collects what the application does, and
-//! [`verdict`] checks the result.
+//! In both cases, [`feeder`] writes the application's [`input`], [`activity`] collects what the application does,
+//! and [`verdict`] checks the result.
 
 // Its macros for printing do not panic on a closed pipe.
 #[macro_use]
 extern crate scenarios_program;
 
 mod activity;
+mod application;
 mod bridge;
 mod connection;
 mod external_clients;
+mod feeder;
 mod input;
 mod messages;
 pub mod real_time;
@@ -35,7 +37,6 @@ pub(crate) use external_clients::Source;
 pub use input::goal::{Goal, GoalInput};
 pub use input::result_check::{Copies, Destinations, Guarantee, ResultCheck, SameResult};
 pub use input::scenario_defaults::{add_defaults, extend_retention};
-use input::writer;
 pub use input::{
     Details, Feed, Identifiers, MAX_RECORDS, Requests, generated_records, is_of_kcat, read_json_records, read_records,
 };

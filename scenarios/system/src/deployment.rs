@@ -20,7 +20,7 @@ pub struct Compose {
     /// The topics that its brokers and jobs create.
     pub topics: Vec<CreatedTopic>,
     /// Where a run differs from the file.
-    pub differences: crate::compose::Differences,
+    pub differences: crate::differences::Differences,
     /// The folder of the project.
     pub(crate) folder: Option<PathBuf>,
 }

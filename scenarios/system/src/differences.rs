@@ -1,26 +1,23 @@
-//! Where a run differs from the project, and which of those differences prevent a pass.
+//! Where a run differs from a Compose project, and which of those differences prevent a pass.
 
-use super::{Plan, keys};
-use crate::services::member::Member;
 use broker_types::OneLine;
 use broker_types::lean::LeanSet;
-use reports::NoteKind::{Detail, NotSearched};
+use reports::NoteKind::NotSearched;
 use reports::text::list;
 use reports::{FaultKind, Note, RunReport, Unverified};
-use scenarios_file::ServiceRole;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Differences {
-    pub(super) notes: Vec<Note>,
+    pub(crate) notes: Vec<Note>,
     /// The brokers that have a listener with TLS.
-    need_tls: Vec<String>,
+    pub(crate) need_tls: Vec<String>,
     /// The brokers that have a listener with SASL.
-    need_login: Vec<String>,
+    pub(crate) need_login: Vec<String>,
     /// The running services that have a limit on memory.
-    pub(super) limit_memory: Vec<String>,
+    pub(crate) limit_memory: Vec<String>,
     /// The paths at which containers can write to a volume that they share.
-    shared_volumes: Vec<String>,
+    pub(crate) shared_volumes: Vec<String>,
 }
 
 /// What the simulated cluster demands of its clients.
@@ -31,37 +28,6 @@ pub struct ClientSecurity {
 }
 
 impl Differences {
-    pub(super) fn new(plan: &Plan<'_>, members: &[Member]) -> Self {
-        let named = |is_meant: &dyn Fn(&str, &ServiceRole) -> bool| {
-            let meant = plan.roles.iter().filter(|(name, role)| is_meant(name, role));
-            Vec::from_iter(meant.map(|(name, _)| (*name).to_owned()))
-        };
-        let runs = |name: &str| plan.selection.running.contains(name);
-        let is_replaced_job = |name: &str| plan.selection.jobs.iter().any(|(job, _)| *job == name);
-        let is_of_kafka = |role: &ServiceRole| matches!(role, ServiceRole::Broker(_) | ServiceRole::ZooKeeper);
-
-        let lists = [
-            ("The Compose file uses variables that are not set", plan.resolved.unset.clone()),
-            ("The cluster has the topics of these jobs, which do not run", named(&|name, _| is_replaced_job(name))),
-            (
-                "These services of the Compose file do not run",
-                named(&|name, role| !is_of_kafka(role) && !runs(name) && !is_replaced_job(name)),
-            ),
-        ];
-        let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
-
-        let mounts = members.iter().flat_map(|member| &member.container).flat_map(|container| &container.mounts);
-        let shared = mounts.filter(|mount| mount.shared_as.is_some() && !mount.is_read_only);
-        let shared: LeanSet<_> = shared.map(|mount| mount.target.display().to_string()).collect();
-        Differences {
-            notes: lists.map(|(start, names)| Detail.note(format!("{start}: {}.", list(&names)))).collect(),
-            need_tls: named(&|_, role| matches!(role, ServiceRole::Broker(broker) if broker.needs_tls)),
-            need_login: named(&|_, role| matches!(role, ServiceRole::Broker(broker) if broker.needs_login)),
-            limit_memory: named(&|name, _| runs(name) && keys::limits_memory(&plan.resolved.project.services[name])),
-            shared_volumes: shared.into_iter().collect(),
-        }
-    }
-
     /// Adds the differences to the verdict of a run whose services are the user's application.
     pub fn report(&self, report: &mut RunReport, security: ClientSecurity) {
         for broker in LeanSet::from_iter(self.need_tls.iter().chain(&self.need_login)) {

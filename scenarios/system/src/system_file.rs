@@ -1,6 +1,7 @@
 //! Reads the file of `--system`. Its errors quote no line, because a line can have a password.
 
 use crate::error::{AddressError, Cycle, ServiceError, SystemError};
+use crate::limits::{MAX_ADDRESSES, MAX_NAME};
 use crate::services::container::Container;
 use crate::services::member::{Member, Role, in_shell};
 use crate::services::mount::{Kind, Mount};
@@ -13,8 +14,6 @@ use std::path::Path;
 use toml::{Spanned, Value};
 
 const MAX_BYTES: u64 = 1 << 20;
-pub(crate) const MAX_NAME: usize = 40;
-pub(crate) const MAX_ADDRESSES: usize = 32;
 /// The world has hosts with these names, or with a number after them.
 const RESERVED: [&str; 7] = ["admin", "application", "broker", "check", "clients", "controller", "localhost"];
 

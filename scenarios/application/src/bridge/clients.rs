@@ -1,7 +1,7 @@
 //! Guests and programs in real time as the clients of a run.
 
 use super::{sender, traffic};
-use crate::{ExternalClients, MAX_TIME_LIMIT, writer};
+use crate::{ExternalClients, MAX_TIME_LIMIT, feeder};
 use broker_env::Task;
 use broker_types::WallTime;
 use futures_util::future::{Either, LocalBoxFuture, select};
@@ -47,7 +47,7 @@ impl Clients for ExternalClients {
 
     fn work<'a>(&'a self, setup: &'a Setup, schedule: Schedule) -> LocalBoxFuture<'a, Result<Faults<'a>, String>> {
         Box::pin(async move {
-            let mut feeding = writer::fill(setup, self).await?;
+            let mut feeding = feeder::fill(setup, self).await?;
             if let Some(requests) = self.plan.goal.requests() {
                 feeding = Box::pin(sender::send(setup, self, requests));
             }

@@ -1,16 +1,19 @@
 //! Writes the input of `--feed` and `--copies`.
 
-use super::Feed;
-use super::producers::{IN_FLIGHT_BYTES, POLL, producer_config, record, refusal, size};
-use super::producers::{transactional_producer, write_and_abort};
-use super::shapes::Shaper;
+mod producers;
+mod shapes;
+
+use crate::Feed;
 use crate::{ExternalClients, MAX_TIME_LIMIT, ResultCheck};
 use broker_client::{Admin, Producer, ProducerConfig, Record};
 use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, TopicIdPartition};
 use futures_util::future::LocalBoxFuture;
+use producers::{IN_FLIGHT_BYTES, POLL, producer_config, record, refusal, size};
+use producers::{transactional_producer, write_and_abort};
 use scenarios_runner::phases::Setup;
 use scenarios_runner::workloads::Scene;
+use shapes::Shaper;
 use std::time::Duration;
 
 /// How often it looks for new share groups.

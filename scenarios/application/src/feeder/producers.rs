@@ -1,6 +1,6 @@
 //! The records and the producers with which the input is written.
 
-use super::{Feed, encoded_header_bytes};
+use crate::input::{Feed, encoded_header_bytes};
 use broker_client::{Client, ProducerConfig, Record, TransactionalConfig, TransactionalProducer};
 use broker_types::ErrorCode;
 use broker_wire::record_batch::RecordHeader;

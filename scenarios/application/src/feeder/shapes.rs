@@ -8,8 +8,8 @@
 //! ```
 
 use super::producers::{self, POLL};
-use super::{Feed, Padding};
 use crate::ExternalClients;
+use crate::input::{Feed, Padding};
 use broker_client::{Client, Delivery, Producer, Record};
 use broker_types::lean::{LeanMap, LeanSet};
 use broker_types::{ErrorCode, Offset, TopicIdPartition, TopicPartition};
@@ -333,8 +333,8 @@ fn logs(setup: &Setup, feed: &Feed, places: &[i32], view: &View) -> Vec<Log> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Details;
     use super::*;
+    use crate::Details;
 
     /// Each letter is the key of a record.
     fn compacted(keys: &str, timestamps: &[i64]) -> usize {

@@ -48,9 +48,9 @@ pub struct Details {
 /// The offsets before the last record of a partition that belong to no record of the input.
 pub(crate) struct Padding {
     /// The index of one of the partition's records.
-    pub(super) record: usize,
-    pub(super) partition: i32,
-    pub(super) offsets: usize,
+    pub(crate) record: usize,
+    pub(crate) partition: i32,
+    pub(crate) offsets: usize,
 }
 
 impl Feed {

@@ -2,14 +2,11 @@
 
 use super::requests::Requests;
 use super::result_check::{Copies, Destinations, ResultCheck};
-use crate::stored::goal::StoredGoal;
 use crate::{Feed, MAX_TIME_LIMIT};
 use scenarios_system::date::Date;
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(into = "StoredGoal", try_from = "StoredGoal")]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Goal {
     pub input: Option<GoalInput>,
     pub check: Option<ResultCheck>,

@@ -7,13 +7,10 @@ pub(crate) mod goal;
 mod identifiers;
 mod json;
 pub(crate) mod last_values;
-mod producers;
 pub(crate) mod requests;
 pub(crate) mod result_check;
 pub(crate) mod scenario_defaults;
-mod shapes;
 pub(crate) mod sightings;
-pub(crate) mod writer;
 
 pub(crate) use feed::Padding;
 pub use feed::{Details, Feed};
@@ -31,7 +28,7 @@ pub const MAX_RECORDS: usize = 1_000_000;
 const MAX_LINE_BYTES: usize = 1_000_000;
 
 /// The size of a header in a record batch. Its name and its value each follow their length, so even an empty header takes two bytes.
-fn encoded_header_bytes(name: &[u8], value: Option<&[u8]>) -> usize {
+pub(crate) fn encoded_header_bytes(name: &[u8], value: Option<&[u8]>) -> usize {
     // A length is a zigzag varint, which stores seven bits in each byte.
     let with_length = |bytes: &[u8]| (2 * bytes.len()).max(1).ilog2() as usize / 7 + 1 + bytes.len();
     with_length(name) + with_length(value.unwrap_or_default())

@@ -4,13 +4,12 @@
 //! and their sockets. A guest finds the brokers on its loopback interface, as under `trial serve`. Each such connection
 //! ends in the bridge, whose link continues it from the guest's host, so that faults of that host hit it.
 
-mod application;
 mod instance;
 mod network;
 pub mod run;
 
+pub use crate::application::Application;
 pub use crate::stored::command_options::{COMMAND_OPTIONS, CommandOptions, ContainerFlags};
-pub use application::Application;
 
 use super::{GoalInput, Order, Output};
 use crate::connection::authentication::{Authenticator, MAX_CONNECTIONS};

@@ -9,7 +9,7 @@ use scenarios_host::machine::Machine;
 use scenarios_runner::cluster::NodeSoftware;
 use scenarios_runner::logs;
 use scenarios_runner::phases::Options;
-use scenarios_system::compose::ClientSecurity;
+use scenarios_system::ClientSecurity;
 use scenarios_system::log::Conversations;
 use scenarios_system::processes::environment::{AGENT, FIRST_PORT};
 use sim_guest::RealFiles;

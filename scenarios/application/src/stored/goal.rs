@@ -73,6 +73,18 @@ impl Goal {
     }
 }
 
+impl Serialize for Goal {
+    fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        StoredGoal::from(self.clone()).serialize(to)
+    }
+}
+
+impl<'de> Deserialize<'de> for Goal {
+    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        StoredGoal::deserialize(from)?.try_into().map_err(serde::de::Error::custom)
+    }
+}
+
 impl From<Goal> for StoredGoal {
     fn from(goal: Goal) -> Self {
         let has_check = goal.has_check_process();

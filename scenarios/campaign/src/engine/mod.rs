@@ -28,7 +28,7 @@ pub use campaign::{Campaign, CampaignOptions, shrink_time};
 pub use execution::{InProcessCampaign, in_order, in_parallel, serve_as_worker};
 pub(crate) use keeping::Keeping;
 pub use output::{Format, Output, Progress, create_folder, out_folder};
-pub(crate) use results::{FailingRun, Failure, Reduction, Results};
+pub(crate) use results::{FailingRun, Failure, Reduction, Results, mutants};
 pub use results::{Summary, campaign_json, publish_run};
 pub use signals::{interruption, watch_signals};
 pub use source::Source;

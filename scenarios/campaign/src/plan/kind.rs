@@ -1,7 +1,7 @@
 //! The kinds of campaign, and the properties in which the engine treats them differently.
 
+use super::mutants::Selection;
 use super::{Demands, TestedFixes};
-use crate::sources::mutants::Selection;
 use serde::{Deserialize, Serialize};
 
 /// The number of runs with faults in a default hunt. They take the kinds of fault in turn.

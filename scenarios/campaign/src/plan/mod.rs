@@ -4,6 +4,7 @@ pub mod declared;
 mod demands;
 mod fixes;
 mod kind;
+pub mod mutants;
 
 pub use demands::Demands;
 pub(crate) use demands::Part;

@@ -1,11 +1,8 @@
 //! Which mutants a campaign tests. Its shards store this, so that a merge needs no Apache Kafka.
 
-use super::results::{Results, takers};
-use crate::plan::seed_of;
 use scenarios_apache::Mutant;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use xxhash_rust::xxh3::xxh3_64;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 pub struct Selection {
@@ -31,21 +28,4 @@ pub fn of_classes(classes: &[String], mut all: Vec<Mutant>) -> Result<Vec<Mutant
     }
     all.retain(|mutant| classes.is_empty() || classes.iter().any(|class| is_in(mutant, class)));
     Ok(all)
-}
-
-impl Selection {
-    /// The mutants that a passing control run reaches. Their order is drawn, so that any part is a fair sample.
-    pub(super) fn choose(&self, results: &Results, campaign: u64) -> Vec<Mutant> {
-        let count = |side| takers(results.controls.values().filter(|control| control.problem.is_none()), side);
-        let rank = |side: u32| (count(side), seed_of(campaign, side.into()));
-        let is_rarer = |mutant: &Mutant| mutant.other_side.is_some_and(|other| rank(mutant.side) < rank(other));
-
-        let candidates = self.only.as_ref().map_or(&self.all[..], std::slice::from_ref);
-        let reached = candidates.iter().filter(|mutant| count(mutant.side) > 0);
-        let mut chosen: Vec<Mutant> =
-            reached.filter(|mutant| self.sample.is_none() || is_rarer(mutant)).cloned().collect();
-        chosen.sort_by_key(|mutant| seed_of(campaign, xxh3_64(mutant.name.as_bytes())));
-        chosen.truncate(self.sample.unwrap_or(usize::MAX));
-        chosen
-    }
 }

@@ -3,6 +3,7 @@
 pub mod determinism;
 mod done;
 mod fix_test;
+pub(crate) mod mutant;
 
 pub use done::{Done, Ending};
 pub use fix_test::FixTest;
@@ -127,7 +128,7 @@ pub struct Record {
     pub(crate) known_bug: Option<reports::campaign::known_bugs::KnownBugRuns>,
     /// The result of all runs of a mutant. The other fields describe its first run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) mutant: Option<crate::sources::mutants::Outcome>,
+    pub(crate) mutant: Option<mutant::Outcome>,
 }
 
 /// The scenario of a run that no seed generates again, because it came from a corpus or from a hunt.

@@ -83,7 +83,8 @@ impl Safety {
             Action::SetTransactionVersion(_) | Action::DeleteRecords(_) | Action::DeleteTopic(_) => true,
             _ => false,
         };
-        let (kind, cost) = (action.kind(), action.cost());
+        let kind = action.kind();
+        let cost = action.cost();
         (!gives_up_guarantees || self.allows_losses())
             && action.targets_mut().iter().all(|target| self.permits_fault(kind, cost, target, cluster))
     }

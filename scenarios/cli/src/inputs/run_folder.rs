@@ -160,7 +160,8 @@ impl Recorded {
         let folder = folder.into();
         let origin: RunOrigin =
             serde_json::from_value(read_results(folder)?).map_err(|error| invalid(folder, RESULTS, error))?;
-        let (false, Ok(fingerprint)) = (origin.seed.is_empty(), origin.fingerprint.parse()) else {
+        let has_seed = !origin.seed.is_empty();
+        let Some(fingerprint) = has_seed.then(|| origin.fingerprint.parse().ok()).flatten() else {
             return Err(invalid(folder, RESULTS, "it has no seed or no fingerprint"));
         };
         let inputs = || origin.guests.as_ref().map(|guests| guests.inputs.clone());

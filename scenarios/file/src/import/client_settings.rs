@@ -20,7 +20,8 @@ fn typed(key: &str, text: &str) -> Value {
     }
 }
 
-/// Takes the names of Java's client and of librdkafka. The first in a list wins. Returns an effect if our clients lack that assignor.
+/// Takes the names of Java's client and of librdkafka. The first in a list wins. Returns an effect if our clients
+/// lack that assignor.
 fn set_strategy(fields: &mut Table, list: &str) -> Result<Option<SetEffect>, String> {
     if !matches!(fields["protocol"].as_str(), Some("classic" | "cooperative")) {
         return Err(format!("--set: as in Kafka, {STRATEGY} needs group.protocol=classic"));
@@ -47,7 +48,8 @@ fn set_strategy(fields: &mut Table, list: &str) -> Result<Option<SetEffect>, Str
     Ok(is_round_robin.then(|| SetEffect::NotSimulated { key: STRATEGY.to_owned(), clause: clause.to_owned() }))
 }
 
-/// The effect of a key that the transactional workload `word` has no field for. `words` are the workloads that have one.
+/// The effect of a key that the transactional workload `word` has no field for. `words` are the workloads that have
+/// such a field.
 fn without_field(key: &str, text: &str, words: &[&str], word: &str) -> SetEffect {
     let clause = format!("{key} does not apply to the clients of `{word}`");
     // Transactions need these values in Kafka too.

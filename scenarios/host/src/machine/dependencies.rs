@@ -109,9 +109,8 @@ fn version_of_contents(files: &Files, published: &Files, path: &Path) -> String 
         return format!("error {}", error.raw_os_error().unwrap_or_default());
     }
     // A file that has changed during the run has no hash, and that of a huge file covers only its start.
-    let (Some(hash), Some(Ok(status @ FileStatus { size: ..=MAX_HASHED_BYTES, .. }))) =
-        (files.hash(path), files.status(path))
-    else {
+    let Some(hash) = files.hash(path) else { return UNKNOWN.to_owned() };
+    let Some(Ok(status @ FileStatus { size: ..=MAX_HASHED_BYTES, .. })) = files.status(path) else {
         return UNKNOWN.to_owned();
     };
 

@@ -3,7 +3,8 @@
 use crate::log::SharedLog;
 use crate::processes::environment;
 use crate::processes::host_names::Directory;
-use crate::processes::process::{Event, Owner, Process, SIGKILL, Signals};
+use crate::processes::owner::{Event, Owner};
+use crate::processes::process::{Process, SIGKILL, Signals};
 use crate::services::member::WARMING_UP;
 use crate::{Deployment, Exit, Role};
 use broker_env::SharedEnv;

@@ -5,7 +5,7 @@
 //! | `resolve`, `program`, `variables` | get the resolved project, from a file or from the user's Compose |
 //! | `selection` | chooses the services that run |
 //! | `container`, `mounts`, `network`, `keys` | simulate each key of a service, or account for it |
-//! | `differences` | reports what a run does not simulate |
+//! | `differences` | finds what a run does not simulate |
 //! | `jobs` | finds the topics that the project creates |
 
 mod container;
@@ -21,7 +21,6 @@ mod selection;
 mod tests;
 mod variables;
 
-pub use differences::{ClientSecurity, Differences};
 pub use resolve::{Resolved, resolve};
 pub use selection::Choice;
 pub use variables::learn_env_file;
@@ -84,7 +83,7 @@ impl<'a> Plan<'a> {
         let compose = Compose {
             cluster: brokers.all.iter().any(|(_, broker)| broker.is_kafka).then(|| self.resolved.text.clone()),
             topics: Vec::new(),
-            differences: Differences::new(self, &members),
+            differences: differences::of(self, &members),
             folder: Some(self.resolved.folder.clone()),
         };
         Ok((members, compose))

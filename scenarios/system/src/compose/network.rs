@@ -1,8 +1,9 @@
 //! The names and addresses under which a service of a project reaches the others, and the brokers.
 
 use crate::error::ServiceError;
+use crate::missing_server::MissingServer;
 use crate::processes::host_names::{HOST_NAME, fixed_address};
-use crate::services::member::{MissingServer, Peer};
+use crate::services::member::Peer;
 use broker_types::lean::{LeanMap, LeanSet};
 use scenarios_file::BrokerService;
 use scenarios_file::compose::{Project, Service};

@@ -2,7 +2,7 @@
 
 use super::ServiceError;
 use crate::Exit;
-use crate::compose::jobs::calls::MAX_PARTITIONS;
+use crate::limits::MAX_PARTITIONS;
 use sim_guest::{Failure, Notice};
 use std::io;
 use std::path::PathBuf;

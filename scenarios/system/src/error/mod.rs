@@ -6,7 +6,7 @@ mod service;
 pub use compose::{JobError, Unresolved};
 pub use service::{GrantError, ServiceError};
 
-use crate::system_file::MAX_ADDRESSES;
+use crate::limits::MAX_ADDRESSES;
 use broker_types::OneLine;
 use reports::text::list;
 use scenarios_file::{BrokerSystem, MAX_INSTANCES};

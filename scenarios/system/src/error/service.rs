@@ -1,6 +1,6 @@
 //! Why one service cannot run.
 
-use crate::system_file::MAX_NAME;
+use crate::limits::MAX_NAME;
 use std::io;
 use std::path::PathBuf;
 
@@ -50,7 +50,7 @@ pub enum ServiceError {
     #[error("an entry of `extra_hosts` is invalid; expected NAME=ADDRESS")]
     InvalidExtraHost,
     #[error("it {}", .0.need())]
-    MissingServer(Box<crate::services::member::MissingServer>),
+    MissingServer(Box<crate::missing_server::MissingServer>),
 
     // Its mounts.
     #[error("a mount has no absolute path in the container")]

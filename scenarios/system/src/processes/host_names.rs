@@ -1,6 +1,7 @@
 //! How the hosts of a deployment find each other.
 
-use crate::services::member::{Member, MissingServer, Peer, Role};
+use crate::missing_server::MissingServer;
+use crate::services::member::{Member, Peer, Role};
 use broker_env::Connection;
 use broker_types::lean::LeanSet;
 use std::net::{Ipv4Addr, SocketAddrV4};

@@ -1,8 +1,8 @@
 //! Runs the members of a deployment as guests, and connects them to each other.
 
 pub mod environment;
-pub(crate) mod exit;
 pub mod host_names;
+pub mod owner;
 pub mod process;
 mod tap;
 

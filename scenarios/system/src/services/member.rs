@@ -1,6 +1,7 @@
 //! What runs on one host.
 
 use super::container::Container;
+use crate::missing_server::MissingServer;
 use broker_types::lean::LeanSet;
 use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;
@@ -62,27 +63,6 @@ pub enum Peer {
     /// The engine's host, with the published ports.
     Host,
     Address(Ipv4Addr),
-}
-
-/// A server in the container of a broker, which the simulated cluster does not replace.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct MissingServer {
-    pub host: String,
-    pub port: u16,
-    /// Such as `schema registry`.
-    pub what: String,
-    pub service: String,
-}
-
-impl MissingServer {
-    /// The end of a sentence about a client of the server.
-    pub(crate) fn need(&self) -> String {
-        let MissingServer { host, port, what, service } = self;
-        format!(
-            "needs the {what} at {host}:{port}, which is missing because the simulated cluster replaces {service}; \
-             run the {what} as a service of its own"
-        )
-    }
 }
 
 /// The command that runs a line. Without the trap, SIGTERM would end the shell at once, and its children with it.

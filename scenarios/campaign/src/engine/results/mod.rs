@@ -2,6 +2,7 @@
 
 mod fix_runs;
 mod json;
+pub(crate) mod mutants;
 mod publish;
 mod reduction;
 mod release_verdict;
@@ -14,9 +15,9 @@ pub use reduction::Reduction;
 
 pub use summary::{FailingRun, Failure, Summary};
 
+use crate::plan::mutants::Selection;
 use crate::plan::{Identity, Kind};
 use crate::record::Record;
-use crate::sources::mutants;
 use checker::Requirement;
 use fix_runs::FixRuns;
 use release_verdict::Parts;
@@ -30,7 +31,7 @@ enum Analysis {
     SummaryOnly,
     Verification(Box<Parts>),
     Fixes(FixRuns),
-    Mutants(Box<mutants::Selection>, mutants::Results),
+    Mutants(Box<Selection>, mutants::Results),
 }
 
 pub(crate) struct Results {

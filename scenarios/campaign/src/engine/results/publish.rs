@@ -1,10 +1,11 @@
 //! Prints the results of a campaign, and writes its page.
 
+use super::mutants;
 use super::{Analysis, FixRuns, Results, Summary};
 use crate::engine::{Format, Output};
 use crate::plan::Identity;
+use crate::plan::mutants::Selection;
 use crate::record::{Done, Ending};
-use crate::sources::mutants;
 use checker::{Requirement, RequirementKind, Requirements};
 use reports::text::{counted, list};
 use reports::{CampaignReport, RunReport, experiments};
@@ -104,7 +105,7 @@ impl Results {
     /// Mutation testing gives no verdict, so only a merge with missing or unfinished shards is inconclusive.
     fn print_mutants(
         &self,
-        selection: &mutants::Selection,
+        selection: &Selection,
         results: &mutants::Results,
         campaign: &CampaignReport,
         output: Output,

@@ -216,8 +216,8 @@ fn about_unknown(input: &Dependency) -> String {
             .to_owned()
     } else {
         format!(
-            "a shard has no full hash of {}. It has changed during a run, exceeds 1 GiB, or was stored by release 0.6.0 \
-             or earlier. Run the shards again",
+            "a shard has no full hash of {}. It has changed during a run, exceeds 1 GiB, or was stored by release \
+             0.6.0 or earlier. Run the shards again",
             OneLine(input)
         )
     };

@@ -192,8 +192,8 @@ pub(super) struct FaultyRuns {
 }
 
 impl FaultyRuns {
-    /// What the faults of a lane aim at. If the machine failed in the lane's own run without faults, they aim at what run 0
-    /// has shown. Otherwise the lane's runs would count, although they had no faults.
+    /// What the faults of a lane aim at. If the machine failed in the lane's own run without faults, they aim at what
+    /// run 0 has shown. Otherwise the lane's runs would count, although they had no faults.
     fn subject_for<'a>(&'a self, lane: &'a Lane) -> Option<&'a Subject> {
         lane.subject().as_ref().or(self.lanes[0].subject().as_ref()).ok()?.as_ref()
     }

@@ -4,28 +4,28 @@
 //! scenario reaches. A mutant then gets only the scenarios that reach it, with the seeds of their control runs. Such a
 //! run equals its control run until the mutant changes an outcome, so the mutant is certain to act.
 //!
-//! The control runs are the first runs of every shard. Each later run of the campaign stands for all runs of one mutant.
+//! The control runs are the first runs of every shard. Each later run of the campaign stands for all runs of one
+//! mutant.
 
-mod report;
-mod results;
-mod selection;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use report::Report;
-pub(crate) use results::{Outcome, Results};
-pub use selection::{Selection, of_classes};
-
 use crate::engine::Source;
+use crate::engine::mutants::{Control, Results};
+use crate::plan::mutants::Selection;
 use crate::plan::{Identity, Kind, Named, Plan, seed_of};
 use crate::record::Record;
+use crate::record::mutant::{FailingRun, Fate, Outcome};
+use checker::Verdict;
 use reports::text::counted;
-use results::{Control, try_mutant};
 use scenarios_apache::{Apache, Mutant};
 use scenarios_spec::RunSpec;
 use std::io;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use xxhash_rust::xxh3::xxh3_64;
+
+/// A mutant that spins is expensive, so it gets no further run after this many without a verdict.
+const MOST_INCONCLUSIVE: usize = 2;
 
 /// The source of `trial mutants`.
 pub struct Mutants {
@@ -143,4 +143,36 @@ impl Source for Mutants {
         record.mutant = Some(try_mutant(&mutant.name, [Ok(record.clone())].into_iter().chain(later))?);
         Ok(())
     }
+}
+
+/// A known bug of the unchanged Kafka says nothing about a mutant.
+fn fate_of(record: &Record) -> Fate {
+    let is_known = record.kinds.keys().all(|kind| kind.starts_with(reports::kinds::KNOWN));
+    match &record.problem {
+        None => Fate::Survived,
+        Some(_) if !record.is(Verdict::Violation) => Fate::Inconclusive,
+        Some(_) if is_known => Fate::Survived,
+        Some(_) => Fate::Rejected,
+    }
+}
+
+/// Takes `runs` until one rejects the mutant.
+fn try_mutant(mutant: &str, runs: impl IntoIterator<Item = io::Result<Record>>) -> io::Result<Outcome> {
+    let mut outcome = Outcome { mutant: mutant.to_owned(), result: Fate::Survived, runs: 0, witness: None };
+    let mut inconclusive = 0;
+    for record in runs {
+        let record = record?;
+        outcome.runs += 1;
+        let fate = fate_of(&record);
+        let Some(problem) = record.problem.filter(|_problem| fate != Fate::Survived) else { continue };
+
+        let Record { scenario, reproduce, .. } = record;
+        outcome.result = fate;
+        outcome.witness = Some(FailingRun { scenario, check: problem.check, why: problem.why, reproduce });
+        inconclusive += usize::from(fate == Fate::Inconclusive);
+        if fate == Fate::Rejected || inconclusive == MOST_INCONCLUSIVE {
+            break;
+        }
+    }
+    Ok(outcome)
 }

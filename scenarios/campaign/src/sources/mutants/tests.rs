@@ -1,7 +1,8 @@
-use super::results::Fate;
 use super::*;
+use crate::engine::mutants::Report;
 use crate::engine::shard::{Call, Header, Writer, merge};
 use crate::engine::{Format, Output, Progress};
+use crate::plan::mutants::of_classes;
 use crate::record::Problem;
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -60,9 +60,9 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, them
         if !dice.percent(chance) {
             continue;
         }
-        match nemeses.iter().find(|nemesis| nemesis.kind == step.kind).filter(|_| dice.percent(50)) {
-            Some(nemesis) => add_fault(scenario, *nemesis, "", &[], dice, safety),
-            None => {
+        match nemeses.iter().find(|nemesis| nemesis.kind == step.kind) {
+            Some(nemesis) if dice.percent(50) => add_fault(scenario, *nemesis, "", &[], dice, safety),
+            Some(_) | None => {
                 for _ in 0..dice.of([1, 1, 2, 3]) {
                     let head = format!("required = false\n{}", trigger(scenario, dice));
                     add_fault(scenario, step, &head, &[], dice, safety);

@@ -1,6 +1,7 @@
 //! What the calls of Kafka's tools do to the topics of a cluster.
 
 use crate::error::JobError;
+use crate::limits::MAX_PARTITIONS;
 use scenarios_file::CreatedTopic;
 
 /// Tools that only wait or report, and the scripts that start a broker.
@@ -21,8 +22,6 @@ const SWITCHES: &str = "--create --alter --delete --if-not-exists --if-exists --
 /// Flags that say how a tool reaches the cluster, and those that choose what it does.
 const WITHOUT_SETTING: &str = "--bootstrap-server --zookeeper --command-config --brokers -X --user --password \
     --sasl-mechanism --entity-type --entity-name --topic";
-/// As in a scenario file.
-pub(crate) const MAX_PARTITIONS: u32 = 1000;
 
 /// In the order of their creation.
 #[derive(Clone, Default)]

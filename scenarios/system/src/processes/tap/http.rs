@@ -1,6 +1,6 @@
 //! Recognizes plain HTTP/1 on a server's connection, and reports the requests that the server accepts.
 
-use crate::processes::process::Owner;
+use crate::processes::owner::Owner;
 use broker_env::{File, StreamWriter, TcpTimeouts, WriteHalf};
 use bytes::Bytes;
 use scenarios_file::ConnectionEnd;

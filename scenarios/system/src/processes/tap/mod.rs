@@ -5,7 +5,7 @@
 mod broken;
 mod http;
 
-use super::process::Owner;
+use super::owner::Owner;
 use crate::log::SharedLog;
 use broken::Breaker;
 use broker_env::{Completion, Connection, ReadHalf, SharedEnv, StreamReader, Timer};

@@ -1,60 +1,35 @@
 //! What the control runs and the runs of mutants have shown.
 
-use crate::record::Record;
-use checker::Verdict;
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+mod report;
 
-/// A mutant that spins is expensive, so it gets no further run after this many without a verdict.
-const MOST_INCONCLUSIVE: usize = 2;
+pub(crate) use report::Report;
+
+use crate::plan::mutants::Selection;
+use crate::plan::seed_of;
+use crate::record::Record;
+use crate::record::mutant::Outcome;
+use scenarios_apache::Mutant;
+use std::collections::{BTreeMap, BTreeSet};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The run of a scenario without a mutant.
 #[derive(Clone)]
-pub(super) struct Control {
-    pub(super) scenario: String,
+pub(crate) struct Control {
+    pub(crate) scenario: String,
     /// Why it has not passed. Such a scenario cannot show that a mutant is harmful.
-    pub(super) problem: Option<String>,
-    pub(super) reproduce: String,
+    pub(crate) problem: Option<String>,
+    pub(crate) reproduce: String,
     /// The cost of the run, in events, which is equal on all machines.
-    pub(super) events: u64,
-    pub(super) sides: BTreeSet<u32>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum Fate {
-    /// A run has violated a guarantee.
-    Rejected,
-    /// No run has violated a guarantee, but one has not passed either.
-    Inconclusive,
-    Survived,
-}
-
-/// What has become of a mutant.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Outcome {
-    pub(super) mutant: String,
-    pub(super) result: Fate,
-    pub(super) runs: usize,
-    /// The run that has decided the result, unless the mutant has survived.
-    pub(super) witness: Option<FailingRun>,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct FailingRun {
-    pub(super) scenario: String,
-    pub(super) check: String,
-    why: String,
-    reproduce: String,
+    pub(crate) events: u64,
+    pub(crate) sides: BTreeSet<u32>,
 }
 
 #[derive(Clone, Default)]
 pub(crate) struct Results {
     /// By scenario.
-    pub(super) controls: BTreeMap<String, Control>,
+    pub(crate) controls: BTreeMap<String, Control>,
     /// By mutant.
-    pub(super) outcomes: BTreeMap<String, Outcome>,
+    pub(crate) outcomes: BTreeMap<String, Outcome>,
 }
 
 impl Results {
@@ -76,38 +51,23 @@ impl Results {
 }
 
 /// How many of these runs have taken a side.
-pub(super) fn takers<'a>(controls: impl IntoIterator<Item = &'a Control>, side: u32) -> usize {
+pub(crate) fn takers<'a>(controls: impl IntoIterator<Item = &'a Control>, side: u32) -> usize {
     controls.into_iter().filter(|control| control.sides.contains(&side)).count()
 }
 
-/// A known bug of the unchanged Kafka says nothing about a mutant.
-fn fate_of(record: &Record) -> Fate {
-    let is_known = record.kinds.keys().all(|kind| kind.starts_with(reports::kinds::KNOWN));
-    match &record.problem {
-        None => Fate::Survived,
-        Some(_) if !record.is(Verdict::Violation) => Fate::Inconclusive,
-        Some(_) if is_known => Fate::Survived,
-        Some(_) => Fate::Rejected,
-    }
-}
+impl Selection {
+    /// The mutants that a passing control run reaches. Their order is drawn, so that any part is a fair sample.
+    pub(crate) fn choose(&self, results: &Results, campaign: u64) -> Vec<Mutant> {
+        let count = |side| takers(results.controls.values().filter(|control| control.problem.is_none()), side);
+        let rank = |side: u32| (count(side), seed_of(campaign, side.into()));
+        let is_rarer = |mutant: &Mutant| mutant.other_side.is_some_and(|other| rank(mutant.side) < rank(other));
 
-/// Takes `runs` until one rejects the mutant.
-pub(super) fn try_mutant(mutant: &str, runs: impl IntoIterator<Item = io::Result<Record>>) -> io::Result<Outcome> {
-    let mut outcome = Outcome { mutant: mutant.to_owned(), result: Fate::Survived, runs: 0, witness: None };
-    let mut inconclusive = 0;
-    for record in runs {
-        let record = record?;
-        outcome.runs += 1;
-        let fate = fate_of(&record);
-        let Some(problem) = record.problem.filter(|_problem| fate != Fate::Survived) else { continue };
-
-        let Record { scenario, reproduce, .. } = record;
-        outcome.result = fate;
-        outcome.witness = Some(FailingRun { scenario, check: problem.check, why: problem.why, reproduce });
-        inconclusive += usize::from(fate == Fate::Inconclusive);
-        if fate == Fate::Rejected || inconclusive == MOST_INCONCLUSIVE {
-            break;
-        }
+        let candidates = self.only.as_ref().map_or(&self.all[..], std::slice::from_ref);
+        let reached = candidates.iter().filter(|mutant| count(mutant.side) > 0);
+        let mut chosen: Vec<Mutant> =
+            reached.filter(|mutant| self.sample.is_none() || is_rarer(mutant)).cloned().collect();
+        chosen.sort_by_key(|mutant| seed_of(campaign, xxh3_64(mutant.name.as_bytes())));
+        chosen.truncate(self.sample.unwrap_or(usize::MAX));
+        chosen
     }
-    Ok(outcome)
 }

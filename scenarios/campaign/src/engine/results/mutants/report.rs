@@ -1,7 +1,8 @@
 //! The lists of `trial mutants`: the branches that are never taken, and the mutants that survive.
 
-use super::Selection;
-use super::results::{Fate, Outcome, Results, takers};
+use super::{Results, takers};
+use crate::plan::mutants::Selection;
+use crate::record::mutant::{Fate, Outcome};
 use reports::text::{counted, labeled, number};
 use scenarios_apache::Mutant;
 use serde::Serialize;

@@ -242,8 +242,8 @@ fn runnable(mut scenarios: Vec<Named>, software: &Software, is_typed: &dyn Fn(&N
     }
     scenarios.retain(|named| !is_idle(named));
 
-    let can_run = |one: &Named| {
-        can_run_on(software, &one.scenario) && uncheckable(software, &one.named, &one.scenario).is_empty()
+    let can_run = |named: &Named| {
+        can_run_on(software, &named.scenario) && uncheckable(software, &named.named, &named.scenario).is_empty()
     };
     scenarios.retain(|named| is_typed(named) || named.is_swarm() || can_run(named));
     if scenarios.is_empty() {
@@ -252,7 +252,7 @@ fn runnable(mut scenarios: Vec<Named>, software: &Software, is_typed: &dyn Fn(&N
     }
 
     // The other scenarios get their broker with their settings, which must see what the user has written.
-    Ok(scenarios.into_iter().map(|one| if one.is_swarm() { one.on(software) } else { one }).collect())
+    Ok(scenarios.into_iter().map(|named| if named.is_swarm() { named.on(software) } else { named }).collect())
 }
 
 fn with_settings(

@@ -1,0 +1,33 @@
+//! What a process tells the code that has started it.
+
+use broker_env::{Completion, Connection};
+use sim_guest::Failure;
+use std::net::SocketAddrV4;
+
+/// A change of a process that the code which has started it may have to act on.
+pub enum Event {
+    /// The process listens on this port.
+    Listens(u16),
+    /// Its health check has passed, or how it has failed.
+    Health(Result<(), String>),
+    /// The process goes on running, but it needs something that the simulation lacks.
+    Lacks(Failure),
+}
+
+/// The code that has started a process.
+pub trait Owner: Send + Sync {
+    fn notify(&self, event: Event);
+
+    /// Connects the process to a server that is not a member. Returns `None` if `to` is not the address of one.
+    fn connect(&self, _to: SocketAddrV4) -> Option<Completion<Connection>> {
+        None
+    }
+
+    /// Sees what the process prints, and returns whether to keep it out of the log.
+    fn takes_output(&self, _bytes: &[u8]) -> bool {
+        false
+    }
+
+    /// The process has answered this POST, PUT or PATCH request with a status of 2xx.
+    fn accepted_http_write(&self, _request: &[u8]) {}
+}
