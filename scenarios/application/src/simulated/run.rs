@@ -75,7 +75,7 @@ pub fn run(
     application.deployment.compose.differences.report(&mut report, security);
     if !has_agent && activity.processes.notices.files.iter().any(|file| file.ends_with("libjvm.so")) {
         let text = "A run without delays of threads has no Java agent, and so no search for deadlocks.";
-        report.notes.list(reports::NoteKind::NotSearched.note(text));
+        report.notes.list(reports::NoteKind::Detail.note(text));
     }
 
     let mut guests = Guests::default();
