@@ -87,16 +87,15 @@ def test_shards_merge_only_if_the_broker_has_read_the_same_files(trial, tmp_path
 
     describe(tmp_path, kfake, "")
     description = tmp_path / "broker.toml"
-    description.write_text(description.read_text().replace('"exec ', '"ls plugins/ >/dev/null; exec '))
-    (tmp_path / "plugins").mkdir()
+    description.write_text(description.read_text().replace('"exec ', '"test -e drop-records; exec '))
     write_scenario(tmp_path)
     shard(0, "first")
     shard(1, "same")
     trial("merge first same", 0)
 
-    (tmp_path / "plugins" / "drop-records").touch()
+    (tmp_path / "drop-records").touch()
     shard(1, "other")
-    assert "the list of files in plugins" in trial("merge first other", 14)
+    assert "drop-records" in trial("merge first other", 14)
 
 
 def test_a_failure_names_its_guarantee_and_replays_only_with_the_file(trial, tmp_path, kfake):
