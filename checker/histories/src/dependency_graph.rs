@@ -4,9 +4,6 @@
 
 use crate::Outcome;
 use crate::readers::Operation;
-use petgraph::algo::kosaraju_scc;
-use petgraph::graph::DiGraph;
-use petgraph::visit::Reversed;
 use std::collections::VecDeque;
 use std::fmt;
 use std::ops::BitOr;
@@ -180,25 +177,65 @@ impl DependencyGraph {
         DependencyGraph::new(nodes.len(), &edges)
     }
 
-    /// Finds the strongly connected components over edges of `kinds`.
+    /// Finds the strongly connected components over edges of `kinds`, by Tarjan's algorithm with an explicit stack.
+    ///
+    /// petgraph's `tarjan_scc` recurses. Its `kosaraju_scc` needs a copy of the graph, and is several times slower.
     pub fn components(&self, kinds: Kinds) -> Components {
-        let mut graph = DiGraph::<(), ()>::with_capacity(self.nodes(), self.targets.len());
-        for _ in 0..self.nodes() {
-            graph.add_node(());
-        }
-        for edge in self.edges().filter(|edge| edge.kinds.has(kinds)) {
-            graph.add_edge(edge.from.into(), edge.to.into(), ());
-        }
-
-        // petgraph's `tarjan_scc` recurses, so a long history would overflow the stack.
-        let sorted = kosaraju_scc(Reversed(&graph));
-        let mut of = vec![0; self.nodes()];
-        for (number, members) in (0..).zip(sorted.iter().rev()) {
-            for member in members {
-                of[member.index()] = number;
+        let nodes = self.nodes();
+        let mut components = Components { of: vec![UNSEEN; nodes], count: 0 };
+        // For each node, when it was first seen, and the earliest node that it can reach.
+        let (mut seen_at, mut low) = (vec![UNSEEN; nodes], vec![0u32; nodes]);
+        let mut seen = 0;
+        // The nodes without a component, and the current path with the next edge of each node.
+        let (mut open, mut path): (Vec<u32>, Vec<(u32, u32)>) = (Vec::new(), Vec::new());
+        for root in 0..nodes as u32 {
+            if seen_at[root as usize] != UNSEEN {
+                continue;
+            }
+            path.push((root, self.starts[root as usize]));
+            while let Some((node, edge)) = path.last_mut() {
+                let (at, index) = (*node, *node as usize);
+                if *edge == self.starts[index] && seen_at[index] == UNSEEN {
+                    (seen_at[index], low[index]) = (seen, seen);
+                    seen += 1;
+                    open.push(at);
+                }
+                let end = self.starts[index + 1];
+                let mut deeper = None;
+                while *edge < end {
+                    let (to, why) = self.targets[*edge as usize];
+                    *edge += 1;
+                    if !why.has(kinds) {
+                        continue;
+                    }
+                    if seen_at[to as usize] == UNSEEN {
+                        deeper = Some(to);
+                        break;
+                    }
+                    if components.of[to as usize] == UNSEEN {
+                        low[index] = low[index].min(seen_at[to as usize]);
+                    }
+                }
+                if let Some(to) = deeper {
+                    path.push((to, self.starts[to as usize]));
+                    continue;
+                }
+                path.pop();
+                if let Some((before, _)) = path.last() {
+                    low[*before as usize] = low[*before as usize].min(low[index]);
+                }
+                if low[index] == seen_at[index] {
+                    while let Some(member) = open.pop() {
+                        components.of[member as usize] = components.count;
+                        if member == at {
+                            break;
+                        }
+                    }
+                    components.count += 1;
+                }
             }
         }
-        Components { of, count: sorted.len() as u32 }
+        components
     }
 }
 

@@ -1,5 +1,7 @@
 use checker_histories::cycles::*;
 use checker_histories::dependency_graph::{DependencyGraph, Edge, Interval, Kinds, realtime};
+use petgraph::algo::kosaraju_scc;
+use petgraph::graph::DiGraph;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
@@ -101,28 +103,22 @@ proptest! {
     }
 
     #[test]
-    fn two_nodes_share_a_component_if_they_reach_each_other(graph in graphs()) {
-        let kinds = Kinds::WW | Kinds::RW;
-        let edges: Vec<Edge> = graph.edges().filter(|edge| edge.kinds.has(kinds)).collect();
-        let nodes = 0..graph.nodes() as u32;
-        let reached_from = |start: u32| {
-            let mut reached = BTreeSet::from([start]);
-            for edge in edges.iter().cycle().take(edges.len() * graph.nodes()) {
-                if reached.contains(&edge.from) {
-                    reached.insert(edge.to);
-                }
-            }
-            reached
+    fn components_are_those_of_another_algorithm(graph in graphs()) {
+        let mut other: DiGraph<(), ()> = DiGraph::new();
+        let nodes: Vec<_> = (0..graph.nodes()).map(|_| other.add_node(())).collect();
+        for edge in graph.edges().filter(|edge| edge.kinds.has(Kinds::WW | Kinds::RW)) {
+            other.add_edge(nodes[edge.from as usize], nodes[edge.to as usize], ());
+        }
+        let sorted = |mut all: Vec<Vec<u32>>| {
+            all.iter_mut().for_each(|component| component.sort_unstable());
+            all.sort();
+            all
         };
-        let component_of = |node: u32| {
-            Vec::from_iter(reached_from(node).into_iter().filter(|other| reached_from(*other).contains(&node)))
-        };
-        let expected: BTreeSet<Vec<u32>> = nodes.map(component_of).filter(|members| members.len() > 1).collect();
-
-        let components = graph.components(kinds);
-        prop_assert_eq!(BTreeSet::from_iter(components.cyclic()), expected);
-        for edge in &edges {
-            prop_assert!(components.of[edge.from as usize] >= components.of[edge.to as usize]);
+        let expected = kosaraju_scc(&other).into_iter().map(|all| all.iter().map(|node| node.index() as u32).collect::<Vec<_>>());
+        let ours = graph.components(Kinds::WW | Kinds::RW);
+        prop_assert_eq!(sorted(ours.cyclic()), sorted(expected.filter(|all| all.len() > 1).collect()));
+        for edge in graph.edges().filter(|edge| edge.kinds.has(Kinds::WW | Kinds::RW)) {
+            prop_assert!(ours.of[edge.from as usize] >= ours.of[edge.to as usize]);
         }
     }
 
