@@ -50,7 +50,7 @@ def test_hunt_finds_a_mistake_and_the_failure_replays(folder, language, mistake)
 
 
 @pytest.mark.parametrize(("language", "mistake", "runs"), [
-    ("Python", "offsets-outside", 4),
+    long("Python", "offsets-outside", 4),
     *(rate(language, mistake, 50) for language in ("Python", "Java")
       for mistake in ("offsets-outside", "ignore-errors", "no-idempotence")),
     rate("Streams", "offsets-outside", 50),

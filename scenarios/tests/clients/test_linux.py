@@ -84,7 +84,7 @@ def rows_lost(folder, seed, *settings):
     return lost, report["fingerprint"]
 
 
-@pytest.mark.parametrize("seeds", [1, long(5), rate(50)])
+@pytest.mark.parametrize("seeds", [long(1), long(5), rate(50)])
 def test_postgresql_keeps_each_committed_row_through_kills_and_power_losses(folder, seeds):
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         again, *runs = pool.map(lambda seed: rows_lost(folder, seed), [0, *range(seeds)])

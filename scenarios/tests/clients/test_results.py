@@ -100,6 +100,7 @@ def test_a_partition_without_a_commit_has_no_offset(folder, scenario):
     assert code == 0, report["failure"]
 
 
+@pytest.mark.long
 def test_a_hunt_adds_partitions(folder):
     hunt = ["hunt", "--runs", 16, "--shard", "15/16", "--no-shrink", "--input", "orders.txt", "--feed", "in"]
     code, report, _ = trial(folder, *hunt, "--", *ORDERS, "sink", "careful", OFFSET_RESET="latest")

@@ -57,7 +57,7 @@ def test_a_copy_may_be_in_any_output(folder, outputs, wanted):
     assert code == wanted, report["reasons"]
 
 
-@pytest.mark.parametrize("language", ["Python", "Go"])
+@pytest.mark.parametrize("language", ["Python", long("Go")])
 def test_the_assertions_of_an_sdk_are_judged(folder, language):
     command = [*TOTALS, "asserts"]
     if language == "Go":
@@ -69,6 +69,7 @@ def test_the_assertions_of_an_sdk_are_judged(folder, language):
     assert found["assertions_never_held"] == ["a total is large"]
 
 
+@pytest.mark.long
 def test_a_hunt_keeps_the_faults_of_its_runs_and_counts_what_the_application_has_reached(folder):
     command = ["--feed", "in", "--records", 200, *TOTALS[2:], "counts"]
     for campaign, seeds in (1, 1), (2, 3):
