@@ -5,7 +5,7 @@ use crate::storage::fuzz;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
-#[expect(clippy::disallowed_methods, reason = "the environment can set the duration")]
+#[allow(clippy::disallowed_methods, reason = "the environment can set the duration")]
 fn rounds() -> u64 {
     std::env::var("HOSTILE_ROUNDS").map_or(30_000, |rounds| rounds.parse().expect("a count"))
 }
