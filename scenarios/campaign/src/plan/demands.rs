@@ -9,7 +9,7 @@ pub(crate) enum Part {
     Regressions,
     Catalog,
     Swarm,
-    /// These runs fail a build only if a bug has returned, and no total counts them.
+    /// The runs for known bugs fail a build only if a bug has returned, and no total counts them.
     KnownBugs,
 }
 

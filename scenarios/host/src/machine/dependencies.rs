@@ -67,7 +67,7 @@ impl fmt::Display for Dependency {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Change {
     Certain(Dependency),
-    /// Its former or its present version is unknown.
+    /// The former or the present version of the dependency is unknown.
     Possible(Dependency),
 }
 

@@ -8,7 +8,7 @@ use std::net::SocketAddrV4;
 pub enum Event {
     /// The process listens on this port.
     Listens(u16),
-    /// Its health check has passed, or how it has failed.
+    /// The process has passed its health check, or how that check has failed.
     Health(Result<(), String>),
     /// The process goes on running, but it needs something that the simulation lacks.
     Lacks(Failure),
