@@ -27,6 +27,9 @@ const BEGIN: [&str; 3] = [
 const LIST_TABLES: &str = "SELECT table_schema, table_name FROM information_schema.tables \
     WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') \
     AND table_schema NOT IN ('information_schema', 'mysql', 'performance_schema', 'sys')";
+/// Returns a row if the user may read all schemas.
+const FIND_GLOBAL_SELECT: &str =
+    "SELECT grantee FROM information_schema.user_privileges WHERE privilege_type = 'SELECT'";
 /// The columns that `SELECT *` leaves out.
 const LIST_INVISIBLE_COLUMNS: &str = "SELECT table_schema, table_name, column_name FROM information_schema.columns \
     WHERE extra LIKE '%INVISIBLE%' ORDER BY ordinal_position";
@@ -57,7 +60,7 @@ pub(crate) async fn read(connect: Connect<'_>, access: &Access) -> Result<Vec<Ta
     for &user in &users {
         let Some(mut client) = Client::find_login(connect, access, user).await? else { continue };
         client.add_tables(&mut tables, &mut budget).await?;
-        if user == "root" {
+        if !client.list::<1>(FIND_GLOBAL_SELECT).await?.is_empty() {
             return tables.into_values().collect();
         }
         accepted.push(user);

@@ -51,7 +51,7 @@ fn read_rows(connection: &Connection, table: &str, budget: &mut Budget) -> Resul
     // An index that covers all columns would change the order of the rows.
     let mut select =
         connection.prepare(&format!("SELECT * FROM {} NOT INDEXED", quote(table, "\""))).map_err(failed)?;
-    let columns: Vec<String> = select.column_names().into_iter().map(str::to_owned).collect();
+    let columns: Vec<String> = select.column_names().map(str::to_owned).collect();
 
     let mut cursor = select.query([]).map_err(failed)?;
     let mut rows = Vec::new();
