@@ -10,7 +10,7 @@ mod names;
 mod references;
 
 pub use forms::{Password, has_private_key, passwords_in};
-pub use learning::{learn, learn_command, learn_declared, learn_file, learn_settings};
+pub use learning::{learn, learn_command, learn_declared, learn_file, learn_request, learn_settings};
 
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -191,6 +191,10 @@ mod tests {
             ("-Dsasl.password=abc", "-Dsasl.password=***"),
             ("redis-server --requirepass orange orange.conf", "redis-server --requirepass *** orange.conf"),
             ("psql postgres://postgres:postgres@db/shop", "psql postgres://postgres:***@db/shop"),
+            ("true curl -su admin:MADEUP71 db; false", "true curl -su admin:*** db; false"),
+            ("mysql -uroot -pMADEUP72 -P 3306", "mysql -uroot -p*** -P 3306"),
+            ("redis-cli -a MADEUP73 -p 6379", "redis-cli -a *** -p 6379"),
+            ("sort -u name:value -print", "sort -u name:value -print"),
             ("app --password $DB_PASSWORD --token-file token", "app --password $DB_PASSWORD --token-file token"),
         ] {
             let mut all = Secrets::default();

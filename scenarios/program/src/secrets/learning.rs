@@ -38,6 +38,61 @@ pub fn learn_command(words: &[String]) {
     known_mut().add_command(words);
 }
 
+/// Adds the credentials of an HTTP request: those in its headers, its query and its body. `place` says where the user
+/// keeps the request.
+pub fn learn_request<'a>(place: &str, headers: impl Iterator<Item = (&'a str, &'a str)>, target: &'a str, body: &str) {
+    let mut all = known_mut();
+    let query =
+        target.split_once('?').map_or("", |(_, query)| query).split('&').filter_map(|pair| pair.split_once('='));
+    for (name, value) in headers.chain(query) {
+        let is_credential =
+            ["cookie", "sig", "signature", "jwt"].iter().any(|word| name.to_ascii_lowercase().ends_with(word));
+        if is_credential || names::is_secret_variable(name) && !name.to_ascii_lowercase().contains("idempoten") {
+            // A reference finds its secret by the origin and the length.
+            let parts = value
+                .split([' ', ';'])
+                .map(|part| part.split_once('=').filter(|_pair| is_credential).map_or(part, |pair| pair.1));
+            for (index, part) in
+                [value].into_iter().chain(parts.filter(|part| *part != value && is_distinctive(part))).enumerate()
+            {
+                let number = if index == 0 { String::new() } else { format!("part {index} of ") };
+                all.add_value(&format!("{number}{} in {place}", identifier(name)), part, MASK);
+            }
+        }
+    }
+    for (index, password) in passwords_in(body).into_iter().enumerate() {
+        all.add_value(&format!("password {} in {place}", index + 1), password.text, MASK);
+    }
+}
+
+/// The password in `words[index]`, if a short option of a well-known client takes one there.
+fn password_of_client(words: &[String], index: usize) -> Option<&str> {
+    let word = words[index].as_str();
+    let value_of = |flag: &str| {
+        // A short option can end a group of them, as in `-su`.
+        let is_flag = |before: &str| {
+            before == flag || !before.starts_with("--") && before.starts_with('-') && before.ends_with(&flag[1..])
+        };
+        let is_separate = index > 0 && is_flag(&words[index - 1]);
+        if is_separate { Some(word) } else { word.strip_prefix(flag).map(|rest| rest.trim_start_matches('=')) }
+    };
+    let has_run = |programs: &[&str]| {
+        words[..index].iter().any(|word| programs.iter().any(|program| Path::new(word).ends_with(program)))
+    };
+    let login = ["--user", "--proxy-user", "--auth", "-u", "-U", "-a"]
+        .into_iter()
+        .find_map(value_of)
+        .and_then(|login| login.split_once(':'));
+    let password = match login {
+        Some((_, password)) if has_run(&["curl", "http", "https", "xh"]) => password,
+        _ if has_run(&["mysql", "mariadb", "mysqldump", "mariadb-dump", "mysqladmin"]) => word.strip_prefix("-p")?,
+        _ if has_run(&["redis-cli", "valkey-cli"]) => value_of("-a")?,
+        _ if has_run(&["mongosh", "mongo", "mongoexport", "cqlsh"]) => value_of("-p")?,
+        _ => return None,
+    };
+    Some(password.trim_end_matches(';')).filter(|password| !is_placeholder(password))
+}
+
 fn identifier(name: &str) -> String {
     name.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_")
 }
@@ -87,6 +142,9 @@ impl Secrets {
         for words in of_lines.chain([words.to_vec()]) {
             for (index, word) in words.iter().enumerate() {
                 self.add_passwords(ORIGIN, word);
+                password_of_client(&words, index)
+                    .into_iter()
+                    .for_each(|password| self.add_value(ORIGIN, password, MASK));
                 let follows_flag = index > 0 && is_secret_flag(&words[index - 1]);
                 if follows_flag && !word.starts_with('-') && !is_placeholder(word) && !Path::new(word).exists() {
                     self.add_value(ORIGIN, word, MASK);
