@@ -53,8 +53,8 @@ selects() {
 selects_long() { [[ $arguments != *'not long'* ]] && selects "$@"; }
 
 ! selects guests systems services images other_brokers || install go=golang-go
-! selects linux system manual images results || install pg_lsclusters=postgresql
-! selects results || install sqlite3=sqlite3
+! selects linux system manual images results final_state correct_services || install pg_lsclusters=postgresql
+! selects final_state correct_services || install sqlite3=sqlite3 redis-server=redis-server
 ! selects compose || install busybox=busybox-static
 ! selects_long images || install umoci=umoci skopeo=skopeo gosu=gosu musl-gcc=musl-tools busybox=busybox-static
 # A long test in test_linux.py runs the tests of Debian's Python.
@@ -73,7 +73,7 @@ if selects_long guests; then
   ) || { echo 'clients.sh: set OTHER_KERNEL to a Linux kernel for x86-64' >&2; exit 1; }
 fi
 
-wanted='kafka-python==3.0.13 confluent-kafka==2.16.2 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.26.0 pytest==9.2.0 psycopg[binary]==3.3.11 antithesis==0.4.0 PyYAML==6.0.5'
+wanted='kafka-python==3.0.13 confluent-kafka==2.16.2 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.26.0 pytest==9.2.0 psycopg[binary]==3.3.11 antithesis==0.4.0 PyYAML==6.0.5 redis==8.2.1'
 if [ "$(cat "$home/venv/wanted" 2>/dev/null)" != "$wanted" ]; then
   rm -rf "$home/venv"
   python3 -m venv "$home/venv"

@@ -2,7 +2,7 @@
 
 use crate::application::Application;
 use crate::messages::{Exchange, Grant, Input};
-use crate::{Activity, ClientSetup, Identifiers, Recording};
+use crate::{Activity, ClientSetup, Recording};
 use scenarios_system::Member;
 use scenarios_system::log::SharedLog;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
@@ -19,8 +19,6 @@ pub struct ExternalClients {
     pub plan: ClientSetup,
     /// The command, if it runs inside the world.
     pub application: Option<Arc<Application>>,
-    /// `None` unless the input is followed.
-    pub(crate) identifiers: Option<Arc<Identifiers>>,
     source: Mutex<Option<Source>>,
     activity: Arc<Mutex<Activity>>,
 }
@@ -28,13 +26,12 @@ pub struct ExternalClients {
 impl ExternalClients {
     pub(crate) fn new(plan: ClientSetup, source: Source) -> Arc<Self> {
         let source = Mutex::new(Some(source));
-        Arc::new(ExternalClients { plan, application: None, identifiers: None, source, activity: Arc::default() })
+        Arc::new(ExternalClients { plan, application: None, source, activity: Arc::default() })
     }
 
     pub(crate) fn of_guests(plan: ClientSetup, application: Arc<Application>) -> Arc<Self> {
-        let identifiers = plan.goal.destinations().and_then(|_| Identifiers::of(&plan.goal)).map(Arc::new);
         let (source, activity) = Default::default();
-        Arc::new(ExternalClients { plan, application: Some(application), identifiers, source, activity })
+        Arc::new(ExternalClients { plan, application: Some(application), source, activity })
     }
 
     /// The guests. Empty in real time.
@@ -47,7 +44,12 @@ impl ExternalClients {
     }
 
     /// Repeats a recording, but only up to `until`.
-    pub fn replay(recording: Recording, until: Option<std::time::Duration>) -> Arc<Self> {
+    pub fn replay(
+        mut recording: Recording,
+        until: Option<std::time::Duration>,
+        waivers: &[reports::Waiver],
+    ) -> Arc<Self> {
+        recording.plan.goal.learn_from_recording(waivers);
         let until = until.map_or(u64::MAX, |until| u64::try_from(until.as_millis()).unwrap_or(u64::MAX));
         ExternalClients::new(recording.plan, Source::Replay(recording.inputs.into(), recording.last_tick.min(until)))
     }

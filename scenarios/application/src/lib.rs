@@ -35,14 +35,15 @@ pub use bridge::instance::AFTER_FAILURE;
 pub use external_clients::ExternalClients;
 pub(crate) use external_clients::Source;
 pub use input::goal::{Goal, GoalInput};
-pub use input::result_check::{Copies, Destinations, Guarantee, ResultCheck, SameResult};
+pub use input::result_check::{Comparison, Copies, Reference, ResultCheck, SharedExperiment};
 pub use input::scenario_defaults::{add_defaults, extend_retention};
 pub use input::{
-    Details, Feed, Identifiers, MAX_RECORDS, Requests, generated_records, is_of_kcat, read_json_records, read_records,
+    Details, Feed, MAX_INPUT_MIB, MAX_RECORDS, Requests, generated_records, is_of_kcat, read_json_records, read_records,
 };
 pub(crate) use messages::Input;
 pub use messages::Stop;
 pub(crate) use messages::{Exchange, Grant, Output, Query};
+pub use scenarios_results::Guarantee;
 pub use verdict::finished::Finished;
 pub(crate) use verdict::user_check::{CHECK_TIME, MAX_CHECK_OUTPUT};
 

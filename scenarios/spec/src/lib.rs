@@ -121,9 +121,11 @@ impl RunSpec {
     /// # Errors
     /// The machine has no port, file or thread for a run in real time.
     pub fn try_run(&self, options: &Options, ready: &dyn Fn(&Addresses)) -> Result<Finished, String> {
-        let with_reference = self.with_reference()?;
+        let with_reference = self.with_reference(options)?;
         let spec = with_reference.as_ref().unwrap_or(self);
         let mut finished = spec.grant_overtime(spec.run_as_it_is(options, ready)?, options)?;
+        // The verdict can have repeated the run without faults, and a replay needs the files of that run too.
+        with_reference.iter().for_each(|spec| finished.machine.include(&spec.machine.files()));
         if !matches!(self.clients, ClientSpec::Workloads) || self.scenario.cluster.software.runs_as_guests() {
             filter::report(&mut finished.report);
         }
@@ -164,7 +166,7 @@ impl RunSpec {
                 serve(scenario, seed, options, software(), Service::clone(service), ready)?
             }
             ClientSpec::Recorded(recording) => {
-                let clients = ExternalClients::replay(Recording::clone(recording), until);
+                let clients = ExternalClients::replay(Recording::clone(recording), until, &scenario.expect.waive);
                 run_with(scenario, seed, options, software(), clients, scenarios_requests::WORKLOADS).into()
             }
         };

@@ -40,6 +40,7 @@ struct Service {
     command: Option<Value>,
     image: Option<String>,
     setup: Option<String>,
+    dump: Option<String>,
     port: Option<NonZeroU16>,
     instances: Option<NonZeroU32>,
     #[serde(default)]
@@ -210,6 +211,7 @@ impl Service {
             }),
             published: Vec::from_iter(self.port.filter(is_unique).map(|port| (port.get(), port.get()))),
             setup: self.setup.as_ref().map(|text| line("setup", text)).transpose()?,
+            dump: self.dump.as_ref().map(|text| line("dump", text).map(|_command| text.clone())).transpose()?,
             port: self.port.map(NonZeroU16::get),
             after: of_hosts.enumerate().filter(|(_, name)| self.after.contains(name)).map(|(index, _)| index).collect(),
             environment: variables(self.environment.as_ref())?,
@@ -247,7 +249,7 @@ fn arguments(command: &Value) -> Result<Vec<String>, ServiceError> {
     }
 }
 
-fn line(key: &'static str, text: &str) -> Result<Vec<String>, ServiceError> {
+pub(crate) fn line(key: &'static str, text: &str) -> Result<Vec<String>, ServiceError> {
     if text.trim().is_empty() || text.contains('\0') {
         Err(ServiceError::InvalidLine { key })
     } else {

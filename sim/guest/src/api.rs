@@ -51,6 +51,8 @@ pub trait Host: Send {
     fn lacked_space(&mut self) {}
     /// A timer or a timeout of the guest has expired while all its threads waited.
     fn woke_up(&mut self) {}
+    /// The guest has asked to make the file with this inode durable.
+    fn synced(&mut self, _inode: u32) {}
     /// Sees a connection before the guest does. With a loopback address as its peer, it also reaches a listener on that interface.
     fn accepted(&mut self, connection: Connection) -> Connection {
         connection

@@ -61,7 +61,7 @@ use sim_loader::protocol;
 
 pub use api::{Delays, End, Failure, Host, Inspector, Limit, Notice, Program, Visit};
 pub use container::{Container, HealthCheck};
-pub use disk::{ChangedNames, DiskContent, GuestDisk, join_guests, written_files};
+pub use disk::{ChangedNames, DiskContent, GuestDisk, WrittenFile, join_guests, written_files};
 pub use machine::{cpu_features, environment};
 pub use mounts::{Mount, Storage};
 pub use process::image_key;

@@ -209,7 +209,10 @@ impl<'a> Session<'a> {
                 }
             }
             ToWorld::WriteBack { inode, data, .. } => self.absorb(u64::from(inode) << 32, &data),
-            ToWorld::Sync { inode, thread } => self.files.sync(inode, thread),
+            ToWorld::Sync { inode, thread } => {
+                self.host.synced(inode);
+                self.files.sync(inode, thread);
+            }
             ToWorld::Discard { inode } => self.files.discard(inode),
             ToWorld::Absent { feature } => self.host.notice(Notice::Absent(text(&feature))),
             ToWorld::Shared { change: SharedChange::Write { inode, data, .. } } => {

@@ -1,8 +1,10 @@
 //! The volumes that the guests of one world share.
 
+use crate::disk::{WrittenFile, files_after};
 use crate::mounts::{Mount, Storage};
 use crate::paths::bytes;
 use crate::protocol::{Change, MAX_FILE_BYTES, SharedChange};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Waker};
 
@@ -54,6 +56,26 @@ impl SharedVolumes {
     #[must_use]
     pub fn have_changes(&self) -> bool {
         self.log().changes.iter().any(|(_, change)| !matches!(change, SharedChange::Locks { .. }))
+    }
+
+    /// What guests have written. Each path begins with the source of its mount.
+    #[must_use]
+    pub fn written_files(&self) -> Vec<WrittenFile> {
+        let (mut names, mut contents) = (Vec::new(), BTreeMap::<u32, Vec<u8>>::new());
+        for (_, change) in &self.log().changes {
+            match change {
+                SharedChange::Name { change } => names.push(change.clone()),
+                SharedChange::Size { inode, size } => contents.entry(*inode).or_default().resize(*size as usize, 0),
+                SharedChange::Write { inode, position, data } => {
+                    let content = contents.entry(*inode).or_default();
+                    let end = *position as usize + data.len();
+                    content.resize(content.len().max(end), 0);
+                    content[*position as usize..end].copy_from_slice(data);
+                }
+                SharedChange::Times { .. } | SharedChange::Event { .. } | SharedChange::Locks { .. } => {}
+            }
+        }
+        files_after(names.into_iter(), &|inode| Some(contents.get(&inode)?.clone().into()))
     }
 
     /// `None` if none of the mounts is shared.

@@ -49,10 +49,17 @@ const TRIAL_MAY_IMPORT: &[(&str, &[&str])] = &[
     ("scenarios-agent", &["program"]),
     ("scenarios-apache", &["program", "host", "agent", "file", "runner"]),
     ("scenarios-system", &["program", "host", "file", "runner", "requests"]),
+    ("scenarios-results", &[]),
     ("scenarios-stores", &[]),
-    ("scenarios-application", &["program", "host", "agent", "file", "runner", "requests", "system", "stores"]),
+    (
+        "scenarios-application",
+        &["program", "host", "agent", "file", "runner", "requests", "system", "results", "stores"],
+    ),
     ("scenarios-playground", &["file", "runner", "requests"]),
-    ("scenarios-spec", &["program", "host", "file", "runner", "requests", "apache", "system", "application"]),
+    (
+        "scenarios-spec",
+        &["program", "host", "file", "runner", "requests", "apache", "system", "results", "application"],
+    ),
     ("scenarios-campaign", &["program", "host", "agent", "file", "runner", "apache", "system", "application", "spec"]),
     (
         "scenarios-cli",

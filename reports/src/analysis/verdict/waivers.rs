@@ -21,12 +21,14 @@ pub enum Unverified {
     SharedVolume,
     Store,
     Destination,
-    Repeats,
+    Field,
+    Retries,
     Diverted,
+    Losses,
 }
 
 /// Each kind with its word, and with the placeholder of its item if it has one.
-const KINDS: [(Unverified, &str, Option<&str>); 13] = [
+const KINDS: [(Unverified, &str, Option<&str>); 15] = [
     (Unverified::BrokerSettings, "broker-settings", None),
     (Unverified::BrokerCount, "broker-count", None),
     (Unverified::NodeRoles, "node-roles", None),
@@ -38,8 +40,10 @@ const KINDS: [(Unverified, &str, Option<&str>); 13] = [
     (Unverified::SharedVolume, "shared-volume", Some("PATH")),
     (Unverified::Store, "store", Some("SERVICE")),
     (Unverified::Destination, "destination", Some("KIND:NAME")),
-    (Unverified::Repeats, "repeats", Some("KIND:NAME")),
+    (Unverified::Field, "field", Some("KIND:NAME:FIELD")),
+    (Unverified::Retries, "retries", Some("KIND:NAME")),
     (Unverified::Diverted, "diverted", Some("TOPIC")),
+    (Unverified::Losses, "losses", None),
 ];
 
 impl Unverified {
@@ -54,12 +58,31 @@ impl Unverified {
     pub fn of(self, item: impl fmt::Display, reason: &str) -> Requirement {
         Fidelity.missing(&format!("{}:{item}", KINDS[self as usize].1), reason)
     }
+
+    /// The option that waives one item.
+    #[must_use]
+    pub fn option(self, item: impl fmt::Display) -> String {
+        option(&self.of(item, "").name)
+    }
+}
+
+fn option(name: &str) -> String {
+    format!("--waive {}", shlex::try_quote(name).unwrap_or(name.into()))
 }
 
 /// The name of one requirement that the user accepts as not checked.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Waiver(String);
+
+impl Waiver {
+    /// The item that this waiver names, if it is of this kind. It is empty for a kind without items.
+    #[must_use]
+    pub fn item(&self, kind: Unverified) -> Option<&str> {
+        let (word, item) = self.0.split_once(':').unwrap_or((&self.0, ""));
+        (word == KINDS[kind as usize].1).then_some(item)
+    }
+}
 
 /// The form of each name, such as `store:SERVICE`.
 fn forms() -> impl Iterator<Item = String> {
@@ -96,8 +119,7 @@ pub(crate) fn apply(waivers: &[Waiver], requirement: Requirement) -> Requirement
     if waivers.iter().any(|waiver| waiver.0 == *name) {
         return Fidelity.skipped(name, &format!("Not checked, because it is waived: {name}."));
     }
-    let word = shlex::try_quote(name).unwrap_or(name.into());
-    Fidelity.missing(name, &format!("{reason} To pass without that, add --waive {word}"))
+    Fidelity.missing(name, &format!("{reason} To pass without that, add {}", option(name)))
 }
 
 #[cfg(test)]

@@ -7,13 +7,13 @@ pub(crate) mod work_profile;
 
 use super::{Input, Stop};
 use crate::input::first_offsets::FirstOffsets;
-use crate::input::sightings::{Fate, Sightings};
 use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
 use checker::SimTime;
 use client_settings::Habits;
 use progress::{Backlog, LastStart};
 use reports::text::{counted, list};
+use scenarios_results::{Attempt, FinalState};
 use scenarios_system::Exit;
 use scenarios_system::log::ProcessLog;
 use std::collections::BTreeMap;
@@ -61,6 +61,15 @@ pub(super) struct Standstill {
     pub(super) added: Option<String>,
     /// Sentences about its positions and its last request.
     pub(super) lines: Vec<String>,
+}
+
+/// What the stores and the files of an application contain.
+#[derive(Default)]
+pub(crate) struct Stores {
+    pub(crate) state: FinalState,
+    /// The members that were read as stores. Their files and their requests are not results of their own.
+    pub(crate) servers: Vec<usize>,
+    pub(crate) read_at: Duration,
 }
 
 #[derive(Default)]
@@ -116,18 +125,21 @@ pub(crate) struct Activity {
     /// The messages between services up to the last progress. Later ones are mostly polls that find nothing.
     pub(crate) busy_conversations: LeanMap<(usize, usize), [u64; 2]>,
     pub(crate) are_services_up: bool,
-    /// For each input, whether it counts as accepted.
-    pub(crate) accepted: Vec<bool>,
-    /// Why the last HTTP request of the input that failed was not accepted.
-    pub(crate) last_refusal: Option<String>,
-    /// The output of the running dump of the tables.
+    /// The HTTP requests of the input that have ended.
+    pub(crate) attempts: Vec<Attempt>,
+    /// An input waits until the application has finished the others: the last request, or the record of a control run.
+    pub(crate) holds_input: bool,
+    /// The requests that each member has accepted from another one, and their total size.
+    pub(crate) accepted_requests: Vec<(usize, Vec<u8>)>,
+    pub(crate) accepted_bytes: u64,
+    /// The groups of the cluster, when the state was last read.
+    pub(crate) groups: Vec<String>,
+    /// What the running `dump` commands have printed.
     pub(crate) dump: Vec<u8>,
-    /// What the last dump has shown. `None` if it has failed.
-    pub(crate) tables: Option<Sightings>,
-    pub(crate) endpoints: Sightings,
+    /// The content of stores and files, and when it was last read.
+    pub(crate) stores: Option<Stores>,
     /// What became of the input, or why that is unknown. `None` if the run has not come so far.
-    pub(crate) fate: Option<Result<Fate, String>>,
-    pub(crate) results: crate::input::last_values::Results,
+    pub(crate) outcome: Option<Result<Arc<scenarios_results::Outcome>, String>>,
 }
 
 impl AsMut<ProcessLog> for Activity {

@@ -84,7 +84,7 @@ impl Command {
             restarts: plan.restarts,
             failures: 0,
             faults: 0,
-            not_before: now + plan.goal.late_start,
+            not_before: now + plan.goal.late_start(),
             ending: None,
             survived: Vec::new(),
             exited: checker::SimTime(0),

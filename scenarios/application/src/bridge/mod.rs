@@ -19,11 +19,12 @@ use crate::connection::link::{Link, Surroundings};
 use crate::input::first_offsets::FirstOffsets;
 use crate::verdict::user_check::Check;
 use broker_env::SharedEnv;
-use broker_types::lean::LeanMap;
+use broker_types::lean::{LeanMap, LeanSet};
 use broker_wire::ApiKey;
 use control::live_page::Picture;
 use control::state;
 use instances::Commands;
+use scenarios_results::Progress;
 use scenarios_runner::cluster::mailbox::{Interference, OutsideFault};
 use scenarios_runner::history::moment;
 use scenarios_runner::history::wire::News;
@@ -56,6 +57,9 @@ struct Bridge {
     tick: u64,
     picture: Picture,
     links: LeanMap<u64, Link>,
+    /// In a control run, the application's links stand still while the check runs, so that only the check gets the
+    /// withheld record.
+    frozen_links: LeanSet<u64>,
     /// Whether `links` had any at the end of the last tick.
     is_connected: bool,
     outputs: Vec<Output>,
@@ -83,7 +87,7 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, c
     if completion.is_some() {
         clients.activity().first_offsets = scene.shared.view(|view| FirstOffsets::new(goal, view, commands.count()));
     }
-    let backlog = goal.feed().map(|feed| {
+    let backlog = goal.feed().filter(|_feed| !goal.is_idle()).map(|feed| {
         let feed = feed.padded(&clients.activity().padding);
         scene
             .shared
@@ -91,13 +95,14 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, c
     });
     let mut bridge = Bridge {
         picture: Picture::default(),
-        check: Check::new(commands.count(), goal),
+        check: Check::new(commands.count(), goal, clients.application.is_some()),
         commands,
         backlog: backlog.unwrap_or_default(),
         completion,
         tick: 0,
         around: Surroundings { world, host, env, scene, clients: clients.clone() },
         links: LeanMap::new(),
+        frozen_links: LeanSet::new(),
         is_connected: false,
         outputs: vec![Output::Ready],
         recorded_bytes: 0,
@@ -112,6 +117,7 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, c
         bridge.run_ticks(source, start).await;
     }
     std::mem::take(&mut bridge.links).into_values().for_each(|link| link.close(&bridge.around));
+    bridge.note_groups();
 
     let mut activity = clients.activity();
     let scene = &bridge.around.scene;
@@ -202,13 +208,17 @@ impl Bridge {
         self.step(progress::Input::RunEnds);
         self.around.clients.activity().processes.notices.is_over = true;
         self.check.cancel(&mut self.outputs);
+        self.frozen_links.clear();
         self.commands.stop(why, &mut self.outputs);
     }
 
     /// A process of an instance or of the check has ended.
     fn exited(&mut self, index: usize, exit: Exit) {
-        let exit =
-            if index == self.commands.count() && self.check.is_running() { self.read_tables(exit) } else { exit };
+        // Like a user's check that fails, an incomplete state is read again later.
+        let is_reading =
+            index == self.commands.count() && self.check.is_running() && self.around.clients.plan.goal.reads_stores();
+        let progress = is_reading.then(|| self.progress(&exit));
+        let exit = progress.map_or(exit, |progress| Exit::Code(i32::from(progress != Progress::Complete)));
         let scene = &self.around.scene;
         scene.recorder.wire(|wire| wire.process_ended(index, scene.now()));
 
@@ -216,8 +226,10 @@ impl Bridge {
         let mut activity = self.around.clients.activity();
         activity.processes.assertions.close(index, moment(now));
         if index == self.commands.count() {
-            let may_restart =
-                self.completion.as_ref().is_some_and(Completion::can_start_again) && self.commands.have_clients();
+            self.frozen_links.clear();
+            let may_restart = self.completion.as_ref().is_some_and(Completion::can_start_again)
+                && self.commands.have_clients()
+                && progress != Some(Progress::Unknown);
             return self.check.exited(now, exit, (self.commands.ending().is_none(), may_restart), &mut activity);
         }
         if self.commands.has_fetched(index) {
@@ -283,7 +295,9 @@ impl Bridge {
     }
 
     fn advance_links(&mut self, cx: &mut Context<'_>) {
-        let ended = self.links.extract_if(|_, link| !link.advance(&self.around, cx, &mut self.outputs));
+        let ended = self.links.extract_if(|id, link| {
+            !self.frozen_links.contains(id) && !link.advance(&self.around, cx, &mut self.outputs)
+        });
         for (id, link) in ended.collect::<Vec<_>>() {
             link.close(&self.around);
             self.outputs.push(Output::Close(id));
@@ -386,6 +400,16 @@ impl Bridge {
         }
         let is_done = has_caught_up || self.commands.ending().is_some();
         let mut activity = clients.activity();
+        if activity.holds_input && has_caught_up && clients.plan.goal.requests().is_some() {
+            activity.holds_input = false;
+            activity.is_feeding = true;
+            scene.shared.mailbox(|mailbox| mailbox.ends_faults = true);
+            return None;
+        }
+        if activity.holds_input && clients.plan.goal.feed().is_some() && self.check.is_imminent(world.now()) {
+            activity.holds_input = false;
+            self.frozen_links = self.links.keys().copied().collect();
+        }
         if is_done && activity.unfed > 0 {
             self.check.cancel(&mut self.outputs);
         }

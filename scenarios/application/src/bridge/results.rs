@@ -1,50 +1,40 @@
-//! Decides while a run goes on whether each input has reached its destinations.
+//! Decides while a run goes on whether the application has all of its results.
 
 use super::Bridge;
-use crate::input::sightings::{Kind, Sightings};
-use crate::verdict::databases;
+use crate::simulated::stores;
+use crate::verdict::outcome;
 use broker_types::TopicIdPartition;
+use scenarios_results::Progress;
 use scenarios_system::Exit;
 
 impl Bridge {
-    /// Reads the output of the script that dumps the tables, which has ended with `exit`. Returns a failure while
-    /// results are missing, so that the script runs again later, like a user's check.
-    pub(super) fn read_tables(&self, exit: Exit) -> Exit {
-        let clients = &self.around.clients;
-        let Some(identifiers) = &clients.identifiers else { return exit };
-        let topics = self.acknowledged_results();
-
-        let mut activity = clients.activity();
-        let dump = std::mem::take(&mut activity.dump);
-        activity.tables = None;
-        if dump.len() as u64 > clients.plan.max_bytes {
-            activity.check_output = "its dump is larger than --max-size".into();
-            return Exit::NotStarted(String::new());
-        }
-        if exit != Exit::Code(0) {
-            return exit;
-        }
-        let mut tables = Sightings::default();
-        databases::for_each_row(&dump, |table, row| tables.add(Kind::Table, table, identifiers.find(row)));
-        activity.tables = Some(tables);
-
-        let expected = clients.plan.goal.destinations().and_then(|check| check.expected.as_ref()?.as_ref().ok());
-        let is_complete =
-            expected.zip(activity.fate(topics)).is_none_or(|(expected, fate)| expected.is_complete(&fate));
-        Exit::Code(if is_complete { 0 } else { 1 })
+    pub(super) fn note_groups(&self) {
+        let groups = self.around.scene.shared.view(|view| view.group_states().map(|(id, _)| id.to_string()).collect());
+        self.around.clients.activity().groups = groups;
     }
 
-    /// The identifiers in the records that brokers have acknowledged. Only the final reads show which are committed.
-    fn acknowledged_results(&self) -> Sightings {
-        let scene = &self.around.scene;
-        let mut sightings = Sightings::default();
-        for (topic, inputs) in scene.recorder.wire(|wire| wire.acknowledged_inputs()).unwrap_or_default() {
-            let id = scene.partition_on_wire(TopicIdPartition { topic, partition: 0 }).topic;
-            let name = scene.shared.view(|view| view.names.get(&id).cloned());
-            if let Some(name) = name.filter(|name| self.around.clients.plan.goal.is_result(name)) {
-                sightings.add(Kind::Topic, &name, inputs);
-            }
-        }
-        sightings
+    /// Completes a reading of the stores, whose `dump` commands have ended with `exit`.
+    pub(super) fn progress(&self, exit: &Exit) -> Progress {
+        let (clients, scene) = (&self.around.clients, &self.around.scene);
+        stores::add_dumps(clients, exit);
+        self.note_groups();
+        let Some(Ok((baseline, _))) = clients.plan.goal.comparison().and_then(|comparison| comparison.baseline())
+        else {
+            return Progress::Complete;
+        };
+
+        // Only the final reads show which of the acknowledged records are committed.
+        let records = scene.recorder.wire(|wire| wire.acknowledged_records()).unwrap_or_default();
+        let named = records.iter().filter_map(|(topic, record)| {
+            let id = scene.partition_on_wire(TopicIdPartition { topic: *topic, partition: 0 }).topic;
+            Some((scene.shared.view(|view| view.names.get(&id).cloned())?, record))
+        });
+        let named = Vec::from_iter(named);
+        let so_far = outcome::so_far(
+            clients,
+            &clients.activity(),
+            named.iter().map(|(topic, record)| (topic.as_str(), *record)),
+        );
+        baseline.progress(&so_far)
     }
 }

@@ -4,79 +4,126 @@ use crate::ExternalClients;
 use crate::input::requests::{Request, Requests};
 use broker_env::{Connection, SharedEnv};
 use bytes::BytesMut;
+use scenarios_results::{Attempt, Pace, Response};
 use scenarios_runner::phases::Setup;
-use scenarios_system::processes::discard_rest;
 use scenarios_system::services::member::READY_TIME;
 use std::time::Duration;
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
-/// The most bytes that are read for the head of a response.
-const MAX_HEAD_BYTES: usize = 64 << 10;
-const MAX_HEADERS: usize = 200;
+/// The most bytes that are read of a response.
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
+/// The pauses between the tries of the last request, in seconds. A pool can have several connections that a fault has broken.
+const LAST_PAUSES: [u64; 9] = [1, 1, 1, 1, 2, 4, 8, 16, 26];
+/// No further try of the last request begins after this time.
+const LAST_TRIES: Duration = Duration::from_secs(120);
 
 struct Sender<'a> {
     setup: &'a Setup,
     clients: &'a ExternalClients,
+    requests: &'a Requests,
     env: SharedEnv,
 }
 
 /// Returns when each request has its response, or has timed out.
 pub(super) async fn send(setup: &Setup, clients: &ExternalClients, requests: &Requests) {
-    let world = &setup.cluster.world;
+    let (world, goal) = (&setup.cluster.world, &clients.plan.goal);
     let Some(host) = setup.scene.shared.mailbox(|mailbox| Some(mailbox.instances.last()?.host)) else { return };
     world.start(host);
     let Some(env) = world.env(host) else { return };
-    env.sleep(clients.plan.goal.late_start).await;
     while clients.is_system() && !clients.activity().are_services_up {
         env.sleep(RETRY_DELAY).await;
     }
 
-    let sender = Sender { setup, clients, env };
-    sender.send_first(&requests.all[0]).await;
-    let sender = &sender;
-    let others = requests.all.iter().enumerate().skip(1).map(|(index, request)| async move {
-        sender.env.sleep(requests.interval * index as u32).await;
-        clients.activity().accepted[index] = sender.exchange(index, request).await;
-    });
-    futures_util::future::join_all(others).await;
+    let sender = &Sender { setup, clients, requests, env };
+    let is_scheduled = matches!(goal.variation.pace, Pace::Schedule(_));
+    let mut arrivals = Vec::from_iter(goal.arrivals().into_iter().map(|(input, at)| (input, at.unwrap_or_default())));
+    // The last request shows whether the service works after the faults.
+    let last = if arrivals.len() > 1 && !is_scheduled { arrivals.pop() } else { None };
+    if let Some(((first, _), others)) = arrivals.split_first() {
+        sender.send_first(*first).await;
+        let start = sender.env.mono();
+        let sends = others.iter().map(|(input, at)| async move {
+            sender.env.timer(start + *at).await;
+            sender.exchange(*input, false).await;
+        });
+        if is_scheduled {
+            for send in sends {
+                send.await;
+            }
+        } else {
+            futures_util::future::join_all(sends).await;
+        }
+    }
+    clients.activity().holds_input = last.is_some();
     clients.activity().is_feeding = false;
+
+    if let Some((input, _)) = last {
+        sender.send_last(input).await;
+        clients.activity().is_feeding = false;
+    }
 }
 
 impl Sender<'_> {
-    /// A service can listen before it works, so the first request is repeated until it succeeds. An attempt that
-    /// failed can have had an effect, so a repeated request does not count as accepted.
-    async fn send_first(&self, request: &Request) {
+    /// A service can listen before it works or has its routes, so the first request is repeated until it is handled.
+    async fn send_first(&self, input: usize) {
         let deadline = self.env.mono() + READY_TIME;
-        let mut is_ready = self.exchange(0, request).await;
-        self.clients.activity().accepted[0] = is_ready;
-        while !is_ready && self.env.mono() < deadline {
+        while let attempt = self.exchange(input, false).await
+            && (attempt.is_unavailable() || attempt.status() == Some(404))
+            && self.env.mono() < deadline
+        {
             self.env.sleep(4 * RETRY_DELAY).await;
-            is_ready = self.exchange(0, request).await;
         }
     }
 
-    /// Returns whether the response had a 2xx status.
-    async fn exchange(&self, index: usize, request: &Request) -> bool {
-        let failure = match self.connect(index, request).await {
-            None => format!("nothing listened on {}:{}", request.host, request.port),
-            Some(mut connection) => {
-                let now = self.setup.cluster.world.now();
-                self.setup.scene.shared.mailbox(|mailbox| *mailbox.first_contact.get_or_insert(now));
-                let deadline = self.env.mono() + RESPONSE_TIMEOUT;
-                let status = self.env.until(deadline, status(&mut connection, request)).await.flatten();
-                // The server must not get a reset while it writes the body.
-                self.env.until(self.env.mono() + CONNECT_TIMEOUT, discard_rest(&mut connection.reader)).await;
-                match status {
-                    Some(200..300) => return true,
-                    Some(status) => format!("the response had the status {status}"),
-                    None => "no valid response came".to_owned(),
-                }
+    /// Waits until the application has finished and all faults have ended.
+    async fn send_last(&self, input: usize) {
+        let is_calm = || self.setup.scene.shared.mailbox(|mailbox| mailbox.is_calm && !mailbox.ends_faults);
+        while self.clients.activity().holds_input || !is_calm() {
+            self.env.sleep(RETRY_DELAY).await;
+        }
+        // Without a fault, a refusal says nothing about recovery.
+        let has_had_faults = self.setup.scene.shared.mailbox(|mailbox| !mailbox.account.is_empty());
+        let deadline = self.env.mono() + LAST_TRIES;
+        let mut pauses = LAST_PAUSES.into_iter();
+        while self.exchange(input, has_had_faults).await.is_unavailable()
+            && has_had_faults
+            && self.env.mono() < deadline
+            && let Some(pause) = pauses.next()
+        {
+            self.env.sleep(Duration::from_secs(pause)).await;
+        }
+    }
+
+    async fn exchange(&self, input: usize, is_after_faults: bool) -> Attempt {
+        let request = &self.requests.all[input];
+        let now = || Duration::from_nanos(self.setup.scene.now().0);
+        let mut attempt = Attempt { input, sent_at: None, ended_at: Duration::ZERO, response: None, is_after_faults };
+        if let Some(mut connection) = self.connect(input, request).await {
+            attempt.sent_at = Some(now());
+            let contact = self.setup.cluster.world.now();
+            self.setup.scene.shared.mailbox(|mailbox| *mailbox.first_contact.get_or_insert(contact));
+
+            let mut bytes = BytesMut::new();
+            let head = async {
+                connection.writer.write(request.encode().into()).await.ok()?;
+                while Response::read(&bytes).is_none() && read_more(&mut connection, &mut bytes).await {}
+                Some(())
+            };
+            self.env.until(self.env.mono() + RESPONSE_TIMEOUT, head).await;
+            attempt.ended_at = now();
+            if Response::read(&bytes).is_some() {
+                // The request asks the server to close the connection after the body.
+                let body = async { while read_more(&mut connection, &mut bytes).await {} };
+                self.env.until(self.env.mono() + CONNECT_TIMEOUT, body).await;
+                attempt.response = Response::read(&bytes);
             }
-        };
-        self.clients.activity().last_refusal = Some(failure);
-        false
+        } else {
+            attempt.ended_at = now();
+        }
+        self.clients.activity().attempts.push(attempt.clone());
+        attempt
     }
 
     /// Waits for a server that is down, because a request that was not sent shows nothing. Instances take turns.
@@ -95,21 +142,10 @@ impl Sender<'_> {
     }
 }
 
-/// Sends the request, and returns the status of its final response.
-async fn status(connection: &mut Connection, request: &Request) -> Option<u16> {
-    connection.writer.write(request.encode().into()).await.ok()?;
-    let mut bytes = BytesMut::new();
-    while bytes.len() < MAX_HEAD_BYTES {
-        let mut headers = vec![httparse::EMPTY_HEADER; MAX_HEADERS];
-        let mut response = httparse::Response::new(&mut headers);
-        let parsed = response.parse(&bytes).ok()?;
-        let status = response.code;
-        match parsed {
-            httparse::Status::Complete(length) if status < Some(200) => drop(bytes.split_to(length)),
-            httparse::Status::Complete(_) => return status,
-            httparse::Status::Partial if connection.reader.read(&mut bytes).await.ok()? == 0 => break,
-            httparse::Status::Partial => {}
-        }
-    }
-    None
+/// Returns false at the end of the connection. The server must not get a reset while it writes, so the bytes beyond
+/// the limit are read and dropped.
+async fn read_more(connection: &mut Connection, bytes: &mut BytesMut) -> bool {
+    let count = connection.reader.read(bytes).await;
+    bytes.truncate(MAX_RESPONSE_BYTES);
+    count.is_ok_and(|count| count > 0)
 }

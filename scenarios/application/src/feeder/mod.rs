@@ -8,9 +8,11 @@ use crate::{ExternalClients, MAX_TIME_LIMIT, ResultCheck};
 use broker_client::{Admin, Producer, ProducerConfig, Record};
 use broker_types::lean::LeanMap;
 use broker_types::{ErrorCode, TopicIdPartition};
+use broker_wire::ApiKey;
 use futures_util::future::LocalBoxFuture;
 use producers::{IN_FLIGHT_BYTES, POLL, producer_config, record, refusal, size};
 use producers::{transactional_producer, write_and_abort};
+use scenarios_results::Pace;
 use scenarios_runner::phases::Setup;
 use scenarios_runner::workloads::Scene;
 use shapes::Shaper;
@@ -18,6 +20,9 @@ use std::time::Duration;
 
 /// How often it looks for new share groups.
 const SHARE_POLL: Duration = Duration::from_millis(250);
+/// How long a schedule waits for the application's first fetch, and then for its fetches of other partitions.
+const FIRST_FETCH: Duration = Duration::from_secs(60);
+const OTHER_FETCHES: Duration = Duration::from_secs(1);
 
 /// Fills the input topic. With `--rate`, that is left to the returned future, which runs beside the application.
 ///
@@ -30,20 +35,14 @@ pub(crate) async fn fill<'a>(setup: &'a Setup, clients: &'a ExternalClients) -> 
     let shows_records = match goal.check {
         // Only the wire shows the records that another writer adds to the input.
         Some(ResultCheck::Copies(_)) => goal.feed().is_some_and(|feed| feed.records.is_empty()) || clients.is_system(),
-        Some(ResultCheck::SameResult(_)) => true,
-        Some(ResultCheck::Destinations(_)) | None => false,
+        Some(ResultCheck::Comparison(_)) | None => false,
     };
     setup.scene.recorder.wire(|wire| wire.texts = shows_records.then(Default::default));
-    if let Some(identifiers) = clients.identifiers.clone() {
-        setup.scene.recorder.wire(|wire| wire.search_records(move |bytes| identifiers.find(bytes)));
+    if goal.comparison().is_some() {
+        setup.scene.recorder.wire(|wire| wire.keep_records());
     }
-    if let Some(requests) = goal.requests() {
-        clients.activity().accepted = vec![false; requests.all.len()];
-        clients.activity().is_feeding = true;
-    }
-    let Some(feed) = clients.plan.goal.feed() else { return Ok(Box::pin(async {})) };
-    // A run in which the cluster refuses a record has no verdict.
-    clients.activity().accepted = vec![true; feed.records.len()];
+    clients.activity().is_feeding = goal.requests().is_some();
+    let Some(feed) = goal.feed() else { return Ok(Box::pin(async {})) };
     let client = setup.scene.client(setup.admin.clone(), "input");
     setup.admin.spawn(
         "share-groups",
@@ -69,28 +68,48 @@ pub(crate) async fn fill<'a>(setup: &'a Setup, clients: &'a ExternalClients) -> 
 
     let config = producer_config();
     let planned = setup.scene.shared.view(|view| feed.places(view));
+    let arrivals = goal.arrivals();
     match &mut shaper {
         _ if feed.interval.is_some() => {}
         Some(shaper) => shaper.write().await?,
-        None => write(setup, clients, (feed, &planned), Producer::new(&client, config.clone())).await?,
+        None => write(setup, clients, (feed, &planned), &arrivals, &Producer::new(&client, config.clone())).await?,
     }
     shaper.into_iter().for_each(|shaper| shaper.finish(clients));
-    if feed.interval.is_none() {
+    let is_paced = feed.interval.is_some() && !arrivals.is_empty();
+    if !is_paced && goal.withheld.is_none() {
         return Ok(Box::pin(async {}));
     }
 
     // The input has to outlast each fault, and its times count from the first connection, as theirs do.
-    clients.activity().unfed = feed.records.len();
-    clients.activity().is_feeding = true;
+    clients.activity().unfed = if is_paced { arrivals.len() } else { 0 };
+    clients.activity().is_feeding = is_paced;
+    clients.activity().holds_input = goal.withheld.is_some();
     let producer = Producer::new(&client, ProducerConfig { delivery_timeout: MAX_TIME_LIMIT, ..config });
+    let world = &setup.cluster.world;
     Ok(Box::pin(async move {
-        while !setup.scene.shared.mailbox(|mailbox| mailbox.has_schedule) {
-            setup.cluster.world.sleep(POLL).await;
+        let mut result = Ok(());
+        if is_paced {
+            while !setup.scene.shared.mailbox(|mailbox| mailbox.has_schedule) {
+                world.sleep(POLL).await;
+            }
+            // Records that wait for a consumer reach it partition by partition, and not in the order of the schedule.
+            if let Pace::Schedule(_) = goal.variation.pace {
+                let has_fetched = || {
+                    [ApiKey::Fetch, ApiKey::ShareFetch].iter().any(|api| clients.activity().requests.contains_key(api))
+                };
+                world.wait_for(world.now() + FIRST_FETCH, POLL, has_fetched).await;
+                world.sleep(OTHER_FETCHES).await;
+            }
+            result = write(setup, clients, (feed, &planned), &arrivals, &producer).await;
+            clients.activity().is_feeding = false;
         }
-        if let Err(error) = write(setup, clients, (feed, &planned), producer).await {
-            clients.activity().gaps.push(error);
+        if let Some(input) = goal.withheld {
+            while clients.activity().holds_input {
+                world.sleep(POLL).await;
+            }
+            result = result.and(write(setup, clients, (feed, &planned), &[(input, None)], &producer).await);
         }
-        clients.activity().is_feeding = false;
+        clients.activity().gaps.extend(result.err());
     }))
 }
 
@@ -99,14 +118,15 @@ async fn write(
     setup: &Setup,
     clients: &ExternalClients,
     (feed, planned): (&Feed, &[i32]),
-    producer: Producer,
+    arrivals: &[(usize, Option<Duration>)],
+    producer: &Producer,
 ) -> Result<(), String> {
     let world = &setup.cluster.world;
     let mut places = planned.to_vec();
     let mut counts = LeanMap::new();
     let (start, mut deliveries, mut bytes) = (world.now(), Vec::new(), 0);
-    for index in 0..planned.len() {
-        if let Some(arrival) = feed.arrival(index).filter(|arrival| start + *arrival > world.now()) {
+    for (position, &(index, arrival)) in arrivals.iter().enumerate() {
+        if let Some(arrival) = arrival.filter(|arrival| start + *arrival > world.now()) {
             world.sleep_until(start + arrival).await;
         }
         if feed.interval.is_some() {
@@ -125,9 +145,9 @@ async fn write(
         let record = record(setup, feed, index, places[index]);
         bytes += size(&record);
         deliveries.push((index, producer.send(record)));
-        clients.activity().unfed = feed.records.len() - index - 1;
+        clients.activity().unfed = arrivals.len() - position - 1;
 
-        if bytes >= IN_FLIGHT_BYTES || index + 1 == feed.records.len() {
+        if bytes >= IN_FLIGHT_BYTES || position + 1 == arrivals.len() {
             bytes = 0;
             for (index, delivery) in deliveries.drain(..) {
                 let delivered = delivery.await.map_err(|error| refusal(feed, index, error.code));

@@ -1,8 +1,9 @@
 //! What an application gets as its input, and what is expected of it.
 
 use super::requests::Requests;
-use super::result_check::{Copies, Destinations, ResultCheck};
+use super::result_check::{Comparison, Copies, ResultCheck};
 use crate::{Feed, MAX_TIME_LIMIT};
+use scenarios_results::{Pace, Variation};
 use scenarios_system::date::Date;
 use std::time::Duration;
 
@@ -14,9 +15,10 @@ pub struct Goal {
     pub has_user_check: bool,
     /// `--quiet-time`
     pub quiet_time: Option<Duration>,
-    /// The application starts this much later, so that a result which depends on the time differs between the two
-    /// fault-free runs.
-    pub late_start: Duration,
+    /// How this run differs from what the user has described, if it is an experiment of the comparison.
+    pub variation: Variation,
+    /// In a control run, the input that the application does not get, but that the user's check expects.
+    pub withheld: Option<usize>,
     /// `--never-commits`
     pub groups_without_commits: Vec<String>,
 }
@@ -58,21 +60,40 @@ impl Goal {
     pub(crate) fn copies(&self) -> Option<&Copies> {
         match self.check.as_ref()? {
             ResultCheck::Copies(copies) => Some(copies),
-            ResultCheck::Destinations(_) | ResultCheck::SameResult(_) => None,
+            ResultCheck::Comparison(_) => None,
         }
     }
 
-    /// The check, if the application has not finished until a dump of its tables shows where each input has arrived.
-    pub(crate) fn destinations(&self) -> Option<&Destinations> {
+    pub fn comparison(&self) -> Option<&Comparison> {
         match self.check.as_ref()? {
-            ResultCheck::Destinations(destinations) => Some(destinations),
-            ResultCheck::Copies(_) | ResultCheck::SameResult(_) => None,
+            ResultCheck::Comparison(comparison) => Some(comparison),
+            ResultCheck::Copies(_) => None,
         }
     }
 
-    /// Whether a process runs when the application is quiet: the user's check, or the dump of the tables.
+    pub fn comparison_mut(&mut self) -> Option<&mut Comparison> {
+        match self.check.as_mut()? {
+            ResultCheck::Comparison(comparison) => Some(comparison),
+            ResultCheck::Copies(_) => None,
+        }
+    }
+
+    pub(crate) fn reads_stores(&self) -> bool {
+        self.comparison().is_some_and(|comparison| comparison.reads_stores)
+    }
+
+    /// Whether something runs when the application is quiet: the user's check, or the reading of its stores.
     pub fn has_check_process(&self) -> bool {
-        self.has_user_check || self.destinations().is_some()
+        self.has_user_check || self.reads_stores()
+    }
+
+    /// The number of records or requests.
+    pub fn input_count(&self) -> usize {
+        match &self.input {
+            Some(GoalInput::Records(feed)) => feed.records.len(),
+            Some(GoalInput::Requests(requests)) => requests.all.len(),
+            None => 0,
+        }
     }
 
     /// The topics after the colon of `--copies`.
@@ -82,7 +103,7 @@ impl Goal {
 
     /// Whether a hunt must leave the times, the offsets and the partitions of the input as they are.
     pub fn needs_unchanged_input(&self) -> bool {
-        self.check.as_ref().is_some_and(ResultCheck::needs_unchanged_input)
+        self.comparison().is_some_and(|comparison| comparison.is_same_result)
     }
 
     /// Whether a stored goal is one that a command line can give.
@@ -90,7 +111,7 @@ impl Goal {
         self.feed().is_none_or(|feed| [0, feed.records.len()].contains(&feed.details.len()))
             && self.requests().is_none_or(|requests| !requests.all.is_empty())
             && self.copies().is_none_or(|copies| !copies.outputs.is_empty())
-            && self.feeding_time().max(self.late_start) <= MAX_TIME_LIMIT
+            && self.feeding_time() <= MAX_TIME_LIMIT
     }
 
     /// The date at which a simulated application starts without `--date`.
@@ -100,12 +121,13 @@ impl Goal {
 
     /// How long it takes until the input is complete.
     pub fn feeding_time(&self) -> Duration {
-        let (interval, count) = match &self.input {
-            Some(GoalInput::Records(feed)) => (feed.interval.unwrap_or_default(), feed.records.len()),
-            Some(GoalInput::Requests(requests)) => (requests.interval, requests.all.len()),
-            None => return Duration::ZERO,
+        let interval = match (&self.input, &self.variation.pace) {
+            (_, Pace::Schedule(schedule)) => return schedule.iter().map(|(_, at)| *at).max().unwrap_or_default(),
+            (Some(GoalInput::Records(feed)), _) => feed.interval.unwrap_or_default(),
+            (Some(GoalInput::Requests(requests)), _) => requests.interval,
+            (None, _) => Duration::ZERO,
         };
-        interval.saturating_mul(count as u32)
+        interval.saturating_mul(self.input_count() as u32)
     }
 
     pub(crate) fn question(&self) -> String {

@@ -1,20 +1,16 @@
 //! The input of an application: the records of `--feed` and `--copies`, the files that contain them, and their writer.
 
-pub(crate) mod expected;
 mod feed;
 pub(crate) mod first_offsets;
 pub(crate) mod goal;
-mod identifiers;
 mod json;
-pub(crate) mod last_values;
 pub(crate) mod requests;
 pub(crate) mod result_check;
 pub(crate) mod scenario_defaults;
-pub(crate) mod sightings;
+mod variations;
 
 pub(crate) use feed::Padding;
 pub use feed::{Details, Feed};
-pub use identifiers::Identifiers;
 pub use json::{is_of_kcat, read_json_records};
 pub use requests::Requests;
 
@@ -23,6 +19,9 @@ use user_text::NotText;
 
 /// The most records of an input.
 pub const MAX_RECORDS: usize = 1_000_000;
+
+/// The most bytes of an input file, and of the requests that a template becomes.
+pub const MAX_INPUT_MIB: u64 = 128;
 
 /// The most bytes of one record. A broker's default limit for a batch is a little higher.
 const MAX_LINE_BYTES: usize = 1_000_000;
@@ -104,7 +103,18 @@ fn lines(text: &[u8]) -> Result<Vec<(usize, &[u8])>, String> {
 /// Refuses JSON whose lines are not its records.
 fn check_json(text: &[u8]) -> Result<(), String> {
     let mut values = serde_json::Deserializer::from_slice(text).into_iter::<serde::de::IgnoredAny>();
-    let Some(Ok(_)) = values.next() else { return Ok(()) };
+    let Some(Ok(_)) = values.next() else {
+        let filled = requests::with_id(&String::from_utf8_lossy(text), 0);
+        let is_template = filled.starts_with('{');
+        let mut values = serde_json::Deserializer::from_str(&filled).into_iter::<serde::de::IgnoredAny>();
+        return match filled.lines().next().map(str::trim) {
+            _ if is_template && matches!(values.next(), Some(Ok(_))) => {
+                Err("{id} is filled in only in HTTP requests".to_owned())
+            }
+            Some("{" | "[") => Err("it begins with a JSON value of several lines, which is invalid".to_owned()),
+            _ => Ok(()),
+        };
+    };
     let first = &text[..values.byte_offset()];
 
     if first.starts_with(b"[") && first.len() == text.len() {
@@ -162,6 +172,8 @@ mod tests {
         for text in ["[\n  {\"id\": 1},\n  {\"id\": 2}\n]\n", "\u{feff}[1, 2]\r\n", "{\n\t\"id\": 1\n}\n{}"] {
             assert!(read(text).unwrap_err().contains("jq -c"), "{text}");
         }
+        assert!(read("{\"order\": {id}}").unwrap_err().contains("only in HTTP requests"));
+        assert!(read("{\n  \"order\": 1,\n}").unwrap_err().contains("invalid"));
         assert_eq!(["[1]\n[2]", "a\t[1, 2]", "[INFO] up"].map(|text| read(text).unwrap().len()), [2, 1, 1]);
     }
 }

@@ -1,17 +1,19 @@
 //! An input of HTTP requests: its file, and the service that gets each request.
 
 use super::json::{Object, content};
-use super::{MAX_LINE_BYTES, decode, lines};
+use super::{MAX_INPUT_MIB, MAX_LINE_BYTES, decode};
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Uri};
+use scenarios_program::secrets;
 use scenarios_system::{Member, Role};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{from_slice, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const MAX_REQUESTS: usize = 10_000;
-/// This many lines decide whether a file has requests.
+/// A file that begins with invalid JSON has requests if one of this many lines has the field `url`.
 const SAMPLED_LINES: usize = 5;
 const FIELDS: &str = "url, method, headers, value";
 const PLACEHOLDER: &str = "{id}";
@@ -19,7 +21,7 @@ const PLACEHOLDER: &str = "{id}";
 const FIRST_ID: usize = 7_310_001;
 const DEFAULT_COUNT: usize = 30;
 /// Without a rate, the input takes this long. It then outlasts a broker's session and three automatic commits.
-const DEFAULT_TIME: Duration = Duration::from_secs(16);
+pub(super) const DEFAULT_TIME: Duration = Duration::from_secs(16);
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Requests {
@@ -39,41 +41,91 @@ pub(crate) struct Request {
     pub(crate) body: String,
 }
 
+pub(super) fn with_id(text: &str, index: usize) -> String {
+    text.replace(PLACEHOLDER, &(FIRST_ID + index).to_string())
+}
+
+/// The text of each JSON value in a file or in its array, with the number of its first line. An error ends them.
+fn values(file: &str) -> Vec<(usize, Result<&str, String>)> {
+    // A number of the same length makes the placeholder valid, and keeps all positions.
+    let filled = file.replace(PLACEHOLDER, "1111");
+    let array = filled.trim().strip_circumfix('[', ']');
+    let mut rest = array.unwrap_or(&filled);
+    let (mut all, mut line, mut counted) = (Vec::new(), 1, 0);
+    loop {
+        rest = rest.trim_start_matches(|letter: char| letter.is_whitespace() || array.is_some() && letter == ',');
+        let start = rest.as_ptr().addr() - filled.as_ptr().addr();
+        line += filled[counted..start].replace("\r\n", "\n").matches(['\n', '\r']).count();
+        counted = start;
+
+        let mut stream = serde_json::Deserializer::from_str(rest).into_iter::<IgnoredAny>();
+        match stream.next() {
+            None => return all,
+            Some(Ok(_)) => all.push((line, Ok(&file[start..start + stream.byte_offset()]))),
+            Some(Err(error)) => {
+                let why = if error.is_eof() { "is cut off" } else { "is invalid" };
+                all.push((if error.is_eof() { line } else { line + error.line() - 1 }, Err(format!("its JSON {why}"))));
+                return all;
+            }
+        }
+        rest = &rest[stream.byte_offset()..];
+    }
+}
+
 impl Requests {
-    /// Reads one request from each line. A single line with `{id}` is a template for `count` requests. Returns `None`
-    /// if none of the first lines has a `url`.
+    /// Reads one request from each JSON object. If the file has only one object or contains `{id}`, it is a template
+    /// that is sent `count` times. Returns `None` if the file has records.
     ///
     /// # Errors
     /// What is wrong, and in which line.
     pub fn read(file: &[u8], count: Option<usize>, interval: Option<Duration>) -> Result<Option<Self>, String> {
         let file = decode(file)?;
-        let lines = lines(&file)?;
-        let (first_number, first) = lines[0];
-        let first = String::from_utf8_lossy(first);
-        let with_id = |line: &str, index: usize| line.replace(PLACEHOLDER, &(FIRST_ID + index).to_string());
-        // A title or a broken first line must be an error, and not turn the requests into records.
-        let has_url = |line| Object::read(with_id(line, 0).as_bytes()).is_ok_and(|object| object.has("url"));
-        let samples = Vec::from_iter(lines.iter().take(SAMPLED_LINES).map(|(_, line)| String::from_utf8_lossy(line)));
-        if !samples.iter().any(|line| has_url(line)) {
+        let text = String::from_utf8_lossy(&file);
+        let values = values(&text);
+        // A title or a broken first request must be an error, and not turn the requests into records.
+        let has_url = |text: &str| Object::read(with_id(text, 0).as_bytes()).is_ok_and(|object| object.has("url"));
+        let has_requests = match values.first() {
+            Some((_, Err(_))) => {
+                let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty()).take(SAMPLED_LINES);
+                lines.any(|line| has_url(line) || line.trim_start_matches(['{', '[', ' ']).starts_with("\"url\""))
+            }
+            _ => values.iter().take(SAMPLED_LINES).any(|(_, value)| value.as_ref().is_ok_and(|text| has_url(text))),
+        };
+        if !has_requests {
             return Ok(None);
         }
+        std::str::from_utf8(&file).or(Err("it is not UTF-8; save it as UTF-8"))?;
+        let in_line = |number: usize, why: String| format!("line {number}: {why}");
+        let values = values.into_iter().map(|(number, value)| Ok((number, value.map_err(|why| in_line(number, why))?)));
+        let values: Vec<(usize, &str)> = values.collect::<Result<_, String>>()?;
 
-        let is_template = lines.len() == 1 && first.contains(PLACEHOLDER) && std::str::from_utf8(lines[0].1).is_ok();
-        let count = match count {
-            _ if is_template => count.unwrap_or(DEFAULT_COUNT),
-            Some(_) => return Err(format!("--records needs a file with a single line that contains {PLACEHOLDER}")),
-            None => lines.len(),
+        // In a longer template, a request without the placeholder is sent only once, as one that creates an account is.
+        let repeated =
+            Vec::from_iter(values.iter().filter(|(_, text)| values.len() == 1 || text.contains(PLACEHOLDER)));
+        let rounds = match count {
+            _ if !repeated.is_empty() => count.unwrap_or(DEFAULT_COUNT),
+            Some(_) => return Err(format!("--records needs a file with a single request, or with {PLACEHOLDER}")),
+            None => 1,
         };
-        if !(1..=MAX_REQUESTS).contains(&count) {
-            return Err(format!("an input has 1 to {MAX_REQUESTS} requests, not {count}"));
+        let total = if rounds == 0 { 0 } else { values.len() + (rounds - 1) * repeated.len() };
+        if !(1..=MAX_REQUESTS).contains(&total) {
+            return Err(format!("an input has 1 to {MAX_REQUESTS} requests, not {total}"));
         }
-        let read = |number: usize, line: &[u8]| Request::read(line).map_err(|why| format!("line {number}: {why}"));
-        let all: Result<_, _> = if is_template {
-            (0..count).map(|index| read(first_number, with_id(&first, index).as_bytes())).collect()
-        } else {
-            lines.into_iter().map(|(number, line)| read(number, line)).collect()
-        };
-        Ok(Some(Requests { all: all?, interval: interval.unwrap_or(DEFAULT_TIME / count as u32) }))
+        let bytes: usize = repeated.iter().map(|(_, text)| with_id(text, 0).len() * (rounds - 1)).sum();
+        if (file.len() + bytes) as u64 > MAX_INPUT_MIB << 20 {
+            return Err(format!("its {total} requests have more than {MAX_INPUT_MIB} MiB; lower --records"));
+        }
+
+        let later = (1..rounds).flat_map(|round| repeated.iter().map(move |value| (round, *value)));
+        let mut all = Vec::new();
+        for (round, (number, text)) in values.iter().map(|value| (0, value)).chain(later) {
+            let request = Request::read(with_id(text, round).as_bytes()).map_err(|why| in_line(*number, why))?;
+            if round == 0 {
+                request.declare_secrets(*number, text.contains(PLACEHOLDER));
+            }
+            all.push(request);
+        }
+        Ok(Some(Requests { all, interval: interval.unwrap_or(DEFAULT_TIME / total as u32) }))
     }
 
     /// Refuses a URL that leads to none of the members.
@@ -95,12 +147,11 @@ impl Requests {
     }
 
     /// The file `KAFKA_TRIAL_INPUT`, with a line for each accepted request.
-    pub(crate) fn as_file(&self, accepted: &[bool]) -> Vec<u8> {
+    pub(crate) fn as_file(&self, accepted: &BTreeSet<usize>) -> Vec<u8> {
         let line = |Request { method, host, port, path, body, .. }: &Request| {
             json!({ "method": method, "url": format!("http://{host}:{port}{path}"), "value": body }).to_string() + "\n"
         };
-        let lines = self.all.iter().zip(accepted).filter(|(_, is_accepted)| **is_accepted);
-        lines.map(|(request, _)| line(request)).collect::<String>().into()
+        accepted.iter().map(|index| line(&self.all[*index])).collect::<String>().into()
     }
 }
 
@@ -109,10 +160,9 @@ impl Request {
         if line.len() > MAX_LINE_BYTES {
             return Err(format!("it has more than {MAX_LINE_BYTES} bytes"));
         }
-        std::str::from_utf8(line).or(Err("it is not UTF-8; save it as UTF-8"))?;
         let mut object = Object::read(line)?;
 
-        let url = object.given("url").ok_or("it has no `url`, but other lines have one")?;
+        let url = object.given("url").ok_or("it has no `url`, but other requests have one")?;
         let url = from_slice::<String>(url).ok().and_then(|url| url.parse::<Uri>().ok());
         let url = url.filter(|url| url.scheme_str() == Some("http"));
         let url = url.ok_or("`url` is not a URL such as http://api:8080/orders; HTTPS is not supported")?;
@@ -147,6 +197,23 @@ impl Request {
             headers: valid,
             body: String::from_utf8(body.into()).or(Err("`value` is not valid text"))?,
         })
+    }
+
+    /// Keeps the credentials of the request out of reports and stored files. A generated id is no secret.
+    fn declare_secrets(&self, line: usize, is_template: bool) {
+        let is_given = |value: &str| !is_template || !value.contains(&FIRST_ID.to_string());
+        let headers = self
+            .headers
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()))
+            .filter(|(_, value)| is_given(value));
+        let query = Vec::from_iter(self.path.split(['?', '&']).skip(1).filter(|pair| is_given(pair))).join("&");
+        secrets::learn_request(
+            &format!("line {line} of the file of --input"),
+            headers,
+            &format!("?{query}"),
+            &self.body,
+        );
     }
 
     /// The hosts that can get the request, each with its own port.
@@ -196,6 +263,30 @@ mod tests {
         let expected = "PUT /o/7310002?a=1 HTTP/1.1\r\nconnection: close\r\ncontent-length: 14\r\n\
                         content-type: application/json\r\nhost: api:80\r\nx-a: b\r\n\r\n{\"n\": 7310002}";
         assert_eq!((all.len(), all[1].encode()), (2, expected.to_owned()));
+    }
+
+    #[test]
+    fn requests_may_be_indented_or_in_an_array() {
+        let request = "{\n  \"url\": \"http://api/o\",\n  \"value\": {\"n\": {id}}\n}";
+        assert_eq!(read(request, None).unwrap().len(), 30);
+        assert_eq!(read(&format!("[\n{request},\n{request}\n]\n"), Some(2)).unwrap().len(), 4);
+        assert_eq!(read(&request.replace("}\n", "},\n"), None).unwrap_err(), "line 4: its JSON is invalid");
+    }
+
+    #[test]
+    fn each_round_of_a_template_has_one_id_and_a_request_without_it_is_sent_once() {
+        let file = ["login", "orders/{id}", "refunds/{id}"]
+            .map(|path| format!("{{\"url\": \"http://api/{path}\"}}\n"))
+            .concat();
+        let paths = Vec::from_iter(read(&file, Some(2)).unwrap().into_iter().map(|request| request.path));
+        assert_eq!(paths, ["/login", "/orders/7310001", "/refunds/7310001", "/orders/7310002", "/refunds/7310002"]);
+        assert_eq!(read(r#"{"url": "http://api/orders"}"#, None).unwrap().len(), 30);
+    }
+
+    #[test]
+    fn the_limit_of_an_input_applies_after_its_expansion() {
+        let template = format!(r#"{{"url": "http://api/{{id}}", "value": "{}"}}"#, "x".repeat(200_000));
+        assert!(read(&template, Some(10_000)).unwrap_err().contains("more than 128 MiB"));
     }
 
     #[test]

@@ -1,21 +1,14 @@
 //! The checks that compare the result of an application with its input. [`crate::verdict`] has their algorithms.
 
-use super::expected::Expected;
-use super::last_values::Reference;
+use reports::Waiver;
+use scenarios_results::{Baseline, FinalState, Guarantee, Outcome, Settings, Variation};
+use std::fmt;
 use std::sync::Arc;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ResultCheck {
     Copies(Copies),
-    Destinations(Destinations),
-    SameResult(SameResult),
-}
-
-/// How often each input must arrive.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Guarantee {
-    AtLeastOnce,
-    ExactlyOnce,
+    Comparison(Comparison),
 }
 
 /// `--copies`: each record of the feed must get into another topic, with its key.
@@ -28,47 +21,73 @@ pub struct Copies {
     pub changes_values: bool,
 }
 
-/// The default check: each input must reach the topics, tables and endpoints that it reaches without faults.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Destinations {
-    /// `--expect`. Without it, only tables must not get an input twice.
+/// The default check: the final state must equal that of a run without faults.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct Comparison {
+    /// See [`Settings`] for these three.
     pub guarantee: Option<Guarantee>,
-    /// Where the input has to arrive, or why that is unknown. `None` in the fault-free runs that find it.
-    pub expected: Option<Result<Arc<Expected>, String>>,
-}
-
-/// `--expect same-result`: each key must end with the value that it has without faults.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct SameResult {
-    /// The topics to compare. Empty for all that the application writes.
-    pub outputs: Vec<String>,
-    /// `None` in the fault-free runs that find it.
+    pub is_same_result: bool,
+    pub topics: Vec<String>,
+    /// Stores, files and endpoints count too. Reading them takes the place of a user's check, and needs the simulation.
+    pub reads_stores: bool,
+    /// `None` in the runs without faults.
     pub reference: Option<Reference>,
 }
 
+pub type SharedExperiment = Arc<dyn Fn(&Variation) -> Result<Arc<Outcome>, String> + Send + Sync>;
+
+/// What a run is compared with, or why there is nothing to compare with.
+#[derive(Clone)]
+pub enum Reference {
+    Learned(Result<Arc<Baseline>, String>, SharedExperiment),
+    /// The states of two runs in real time, as a recording keeps them.
+    Recorded(Result<[FinalState; 2], String>),
+}
+
+impl Reference {
+    pub(crate) fn recorded(&self) -> Result<[FinalState; 2], String> {
+        match self {
+            Reference::Learned(baseline, _) => baseline.clone().map(|baseline| baseline.states().map(Clone::clone)),
+            Reference::Recorded(states) => states.clone(),
+        }
+    }
+}
+
+impl PartialEq for Reference {
+    fn eq(&self, other: &Self) -> bool {
+        self.recorded() == other.recorded()
+    }
+}
+
+impl Eq for Reference {}
+
+impl fmt::Debug for Reference {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.recorded().fmt(out)
+    }
+}
+
+impl Comparison {
+    pub fn settings(&self, is_real_time: bool, waivers: &[Waiver]) -> Settings {
+        let Comparison { guarantee, is_same_result, ref topics, .. } = *self;
+        Settings { guarantee, is_same_result, topics: topics.clone(), is_real_time, waivers: waivers.to_vec() }
+    }
+
+    /// `None` in a run without faults.
+    pub(crate) fn baseline(&self) -> Option<Result<(&Baseline, &SharedExperiment), &str>> {
+        Some(match self.reference.as_ref()? {
+            Reference::Learned(Ok(baseline), experiment) => Ok((baseline, experiment)),
+            Reference::Learned(Err(why), _) | Reference::Recorded(Err(why)) => Err(why),
+            Reference::Recorded(Ok(_)) => Err("the recorded runs without faults were not compared"),
+        })
+    }
+}
+
 impl ResultCheck {
-    /// Whether the check learns what to expect from two runs without faults.
-    pub fn needs_fault_free_runs(&self) -> bool {
-        match self {
-            ResultCheck::Copies(_) => false,
-            ResultCheck::Destinations(_) | ResultCheck::SameResult(_) => true,
-        }
-    }
-
-    /// Whether a correct result can depend on the times, the offsets or the partitions of the input.
-    pub(crate) fn needs_unchanged_input(&self) -> bool {
-        match self {
-            ResultCheck::Copies(_) | ResultCheck::Destinations(_) => false,
-            ResultCheck::SameResult(_) => true,
-        }
-    }
-
     pub(crate) fn outputs(&self) -> &[String] {
         match self {
-            ResultCheck::Copies(Copies { outputs, .. }) | ResultCheck::SameResult(SameResult { outputs, .. }) => {
-                outputs
-            }
-            ResultCheck::Destinations(_) => &[],
+            ResultCheck::Copies(Copies { outputs, .. })
+            | ResultCheck::Comparison(Comparison { topics: outputs, .. }) => outputs,
         }
     }
 
@@ -82,8 +101,7 @@ impl ResultCheck {
                 };
                 format!("Does each key of {input} get into {} {often}?", outputs.join(" or "))
             }
-            ResultCheck::Destinations(_) => "Does each input have the same results as without faults?".to_owned(),
-            ResultCheck::SameResult(_) => "Does each key end with the same value as without faults?".to_owned(),
+            ResultCheck::Comparison(_) => "Does each input have the same results as without faults?".to_owned(),
         }
     }
 }

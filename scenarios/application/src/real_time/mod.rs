@@ -146,9 +146,9 @@ pub fn serve(
             run.report.notes.caveats.extend(error_lines::at_start(&output).map(|(_, sentence)| sentence + "."));
         }
 
-        let Activity { requests, results, profile, .. } = activity;
+        let Activity { requests, outcome, profile, .. } = activity;
         run.report.notes.met_work = Some(profile.met(&run.report.run.faults));
-        Ok(Finished { recording, requests, results, profile, log_file, given_up, ..run })
+        Ok(Finished { recording, requests, outcome, profile, log_file, given_up, ..run })
     })
 }
 

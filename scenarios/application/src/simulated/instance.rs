@@ -2,7 +2,6 @@
 
 use super::network::socket::Dial;
 use super::{Arrival, Mailbox};
-use crate::input::sightings::Kind;
 use crate::{ExternalClients, MAX_CHECK_OUTPUT};
 use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::NodeId;
@@ -69,7 +68,7 @@ impl Owner for InstanceOwner {
         keep_end(&mut activity.check_output, bytes, MAX_CHECK_OUTPUT);
 
         // The rows of the user's tables stay out of the logs.
-        let is_dump = self.clients.plan.goal.destinations().is_some();
+        let is_dump = self.clients.plan.goal.reads_stores();
         if is_dump && activity.dump.len() as u64 <= self.clients.plan.max_bytes {
             activity.dump.extend_from_slice(bytes);
         }
@@ -77,10 +76,10 @@ impl Owner for InstanceOwner {
     }
 
     fn accepted_http_write(&self, request: &[u8]) {
-        if let Some(identifiers) = &self.clients.identifiers {
-            let member = &self.directory.members[self.instance];
-            let name = member.service.as_ref().unwrap_or(&member.name);
-            self.clients.activity().endpoints.add(Kind::Endpoint, name, identifiers.find(request));
+        let mut activity = self.clients.activity();
+        if self.clients.plan.goal.reads_stores() && activity.accepted_bytes <= self.clients.plan.max_bytes {
+            activity.accepted_bytes += request.len() as u64;
+            activity.accepted_requests.push((self.instance, request.to_vec()));
         }
     }
 }

@@ -7,6 +7,7 @@
 mod instance;
 mod network;
 pub mod run;
+pub mod stores;
 
 pub use crate::application::Application;
 pub use crate::stored::command_options::{COMMAND_OPTIONS, CommandOptions, ContainerFlags};
@@ -240,14 +241,23 @@ impl Guests {
     }
 
     fn start(&mut self, around: &Surroundings, index: usize) {
-        if self.directory.members[index].role == Role::Check {
+        let reads_stores = self.directory.members[index].role == Role::Check && around.clients.plan.goal.reads_stores();
+        // Only `dump` commands need a process.
+        let has_program = !reads_stores || self.directory.members.iter().any(|member| member.dump.is_some());
+        if self.directory.members[index].role == Role::Check && has_program {
             environment::copy_for_check(
                 &around.world,
                 self.instances[index].host,
                 self.instances[..index].iter().map(|other| (other.host, other.root.is_some())),
             );
             let input = match &around.clients.plan.goal.input {
-                Some(GoalInput::Requests(requests)) => requests.as_file(&around.clients.activity().accepted),
+                Some(GoalInput::Requests(requests)) => {
+                    let activity = around.clients.activity();
+                    let accepted = activity.attempts.iter().filter(|attempt| attempt.is_accepted());
+                    requests.as_file(
+                        &accepted.map(|attempt| attempt.input).chain(around.clients.plan.goal.withheld).collect(),
+                    )
+                }
                 Some(GoalInput::Records(feed)) => feed.as_file(),
                 None => Vec::new(),
             };
@@ -255,6 +265,7 @@ impl Guests {
         }
 
         let world = &around.world;
+        let hosts = Vec::from_iter(self.instances[..index].iter().map(|other| other.host));
         let Instance { host, program, root, is_replaced, signals, last_start, .. } = &mut self.instances[index];
         world.start(*host);
         // The last process may have ended just before a pause.
@@ -275,6 +286,13 @@ impl Guests {
             mailbox: self.mailbox.clone(),
             knows_cluster: (!self.directory.members[index].is_isolated()).into(),
         };
+        let reader = reads_stores.then(|| stores::Reader {
+            world: world.clone(),
+            env: env.clone(),
+            hosts,
+            volumes: self.volumes.clone(),
+            clients: around.clients.clone(),
+        });
         let mut process = Process {
             instance: index,
             world: world.clone(),
@@ -299,7 +317,10 @@ impl Guests {
         let program = program.clone();
         let mailbox = self.mailbox.clone();
         let task = async move {
-            let end = process.run(&program).await;
+            if let Some(reader) = reader {
+                reader.read().await;
+            }
+            let end = if has_program { process.run(&program).await } else { End::Exited(0) };
             mailbox.post(|mail| mail.ends.push((index, end)));
         };
         world.spawn_on(*host, "guest", Box::pin(task));

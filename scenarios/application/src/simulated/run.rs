@@ -109,11 +109,10 @@ pub fn run(
     Finished {
         http_conversations: of_http.collect(),
         topics: activity.topics,
-        fate: activity.fate,
+        outcome: activity.outcome,
         requests: activity.requests,
         conversations,
         profile: activity.profile,
-        results: activity.results,
         log,
         ..(report, checkpoints).into()
     }

@@ -7,8 +7,8 @@
 //! the records and requests, which can take gigabytes. Their bytes stay as they are, except that a reference takes
 //! the place of each secret.
 
-use crate::input::last_values::Reference;
-use crate::{Details, Goal, ResultCheck};
+use super::last_values::{self, LastValues};
+use crate::{Details, Goal};
 use bytes::Bytes;
 use scenarios_program::secrets;
 use serde::de::DeserializeOwned;
@@ -70,13 +70,14 @@ pub(super) fn damaged() -> String {
 pub(super) struct GoalData {
     records: Vec<(Bytes, Bytes)>,
     details: Vec<Details>,
-    reference: Option<Reference>,
+    /// This build writes `None`.
+    reference: Option<LastValues>,
 }
 
 impl GoalData {
     /// Takes the data out of a goal, which keeps only its settings.
     pub(super) fn take(goal: &mut Goal) -> Self {
-        let mut data = GoalData { reference: reference_of(goal).and_then(Option::take), ..GoalData::default() };
+        let mut data = GoalData::default();
         if let Some(feed) = goal.feed_mut() {
             data.records = std::mem::take(&mut feed.records);
             data.details = std::mem::take(&mut feed.details);
@@ -86,8 +87,8 @@ impl GoalData {
 
     /// Puts the data back into the goal of a header.
     pub(super) fn restore(self, mut goal: Goal) -> Goal {
-        if let Some(reference) = reference_of(&mut goal) {
-            *reference = self.reference;
+        if let Some(comparison) = goal.comparison_mut() {
+            comparison.reference = self.reference.map(last_values::migrate);
         }
         if let Some(feed) = goal.feed_mut() {
             feed.records = self.records;
@@ -97,19 +98,11 @@ impl GoalData {
     }
 }
 
-fn reference_of(goal: &mut Goal) -> Option<&mut Option<Reference>> {
-    match goal.check.as_mut()? {
-        ResultCheck::SameResult(check) => Some(&mut check.reference),
-        ResultCheck::Copies(_) | ResultCheck::Destinations(_) => None,
-    }
-}
-
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::input::last_values::Last;
     use crate::stored::goal::StoredGoal;
-    use crate::{Feed, GoalInput, SameResult};
+    use crate::{Comparison, Feed, GoalInput, ResultCheck};
     use std::time::Duration;
 
     /// A goal in which no field has its default.
@@ -125,15 +118,17 @@ pub(super) mod tests {
             details: vec![Details { line: 7, headers: vec![("name".into(), None)], ..Details::default() }],
             is_json: true,
         };
-        let last = Last { key: "key".to_owned(), value: (u64::MAX, "value".to_owned()) };
-        let reference = Some(Ok([(("out".to_owned(), 1), last)].into()));
         Goal {
             input: Some(GoalInput::Records(feed)),
-            check: Some(ResultCheck::SameResult(SameResult { outputs: vec!["out".to_owned()], reference })),
+            check: Some(ResultCheck::Comparison(Comparison {
+                is_same_result: true,
+                topics: vec!["out".to_owned()],
+                ..Comparison::default()
+            })),
             quiet_time: Some(Duration::from_secs(3)),
             has_user_check: true,
-            late_start: Duration::from_secs(4),
             groups_without_commits: vec!["group".to_owned()],
+            ..Goal::default()
         }
     }
 
@@ -144,7 +139,7 @@ pub(super) mod tests {
             let first = (feed.input, feed.outputs, feed.guarantee, feed.records, feed.null_marker);
             (first, feed.has_aborted, feed.interval, feed.burst, feed.details, feed.is_json)
         });
-        let first = (feed, goal.quiet_time, goal.has_check, goal.reference, goal.late_start);
+        let first = (feed, goal.quiet_time, goal.has_check, goal.reference, Duration::ZERO);
         (first, goal.groups_without_commits, goal.changes_values)
     }
 

@@ -1,7 +1,7 @@
 //! A goal as recordings and options store it. Flags and optional fields stand for its input and its check.
 
-use crate::input::last_values::Reference;
-use crate::{Copies, Destinations, Details, Feed, Goal, GoalInput, Guarantee, Requests, ResultCheck, SameResult};
+use super::last_values::LastValues;
+use crate::{Comparison, Copies, Details, Feed, Goal, GoalInput, Guarantee, Requests, ResultCheck};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -12,13 +12,14 @@ pub(crate) struct StoredGoal {
     pub(super) feed: Option<StoredFeed>,
     pub(super) quiet_time: Option<Duration>,
     pub(super) requests: Option<Requests>,
-    /// The check is [`Destinations`], with this `guarantee`.
+    /// The check is a [`Comparison`] that reads the stores, with this `guarantee`.
     pub(super) follows_input: bool,
     pub(super) guarantee: Option<Expectation>,
-    /// The user's check or the dump of the tables runs at the end.
+    /// The user's check or the reading of the stores runs at the end.
     pub(super) has_check: bool,
-    pub(super) reference: Option<Reference>,
-    pub(super) late_start: Duration,
+    /// Only the formats that store their fields by position have it here.
+    #[serde(skip)]
+    pub(super) reference: Option<LastValues>,
     pub(super) groups_without_commits: Vec<String>,
     pub(super) changes_values: bool,
 }
@@ -28,7 +29,7 @@ pub(crate) struct StoredGoal {
 pub(super) struct StoredFeed {
     pub(super) input: String,
     pub(super) outputs: Vec<String>,
-    /// Set if the check is [`Copies`] or [`SameResult`].
+    /// Set if the check is [`Copies`], or a [`Comparison`] of topics alone.
     pub(super) guarantee: Option<Expectation>,
     pub(super) records: Vec<(Bytes, Bytes)>,
     pub(super) null_marker: Option<Bytes>,
@@ -88,24 +89,28 @@ impl<'de> Deserialize<'de> for Goal {
 impl From<Goal> for StoredGoal {
     fn from(goal: Goal) -> Self {
         let has_check = goal.has_check_process();
-        let Goal { input, check, has_user_check: _, quiet_time, late_start, groups_without_commits } = goal;
-        let mut stored =
-            StoredGoal { quiet_time, has_check, late_start, groups_without_commits, ..StoredGoal::default() };
+        let Goal { input, check, has_user_check: _, quiet_time, variation: _, withheld: _, groups_without_commits } =
+            goal;
+        let mut stored = StoredGoal { quiet_time, has_check, groups_without_commits, ..StoredGoal::default() };
 
         let (outputs, guarantee) = match check {
             Some(ResultCheck::Copies(Copies { outputs, guarantee, changes_values })) => {
                 stored.changes_values = changes_values;
                 (outputs, Some(Expectation::of(guarantee)))
             }
-            // Each process learns the destinations from its own fault-free runs.
-            Some(ResultCheck::Destinations(Destinations { guarantee, expected: _ })) => {
-                stored.follows_input = true;
-                stored.guarantee = guarantee.map(Expectation::of);
-                (Vec::new(), None)
-            }
-            Some(ResultCheck::SameResult(SameResult { outputs, reference })) => {
-                stored.reference = reference;
-                (outputs, Some(Expectation::SameResult))
+            // Each process learns from its own fault-free runs, and a recording keeps their states in its body.
+            Some(ResultCheck::Comparison(Comparison {
+                guarantee,
+                is_same_result,
+                topics,
+                reads_stores,
+                reference: _,
+            })) => {
+                stored.follows_input = reads_stores;
+                let expectation =
+                    if is_same_result { Some(Expectation::SameResult) } else { guarantee.map(Expectation::of) };
+                stored.guarantee = expectation.filter(|_expectation| reads_stores);
+                (topics, expectation.filter(|_expectation| !reads_stores))
             }
             None => (Vec::new(), None),
         };
@@ -164,11 +169,22 @@ impl TryFrom<StoredGoal> for Goal {
                 Some(guarantee) => {
                     ResultCheck::Copies(Copies { outputs, guarantee, changes_values: stored.changes_values })
                 }
-                None => ResultCheck::SameResult(SameResult { outputs, reference: stored.reference }),
+                None => ResultCheck::Comparison(Comparison {
+                    is_same_result: true,
+                    topics: outputs,
+                    reference: stored.reference.map(super::last_values::migrate),
+                    ..Comparison::default()
+                }),
             }),
             (None, true) => {
                 let guarantee = stored.guarantee.and_then(Expectation::guarantee);
-                Some(ResultCheck::Destinations(Destinations { guarantee, expected: None }))
+                let is_same_result = matches!(stored.guarantee, Some(Expectation::SameResult));
+                Some(ResultCheck::Comparison(Comparison {
+                    guarantee,
+                    is_same_result,
+                    reads_stores: true,
+                    ..Comparison::default()
+                }))
             }
             (None, false) => None,
         };
@@ -177,8 +193,8 @@ impl TryFrom<StoredGoal> for Goal {
             check,
             has_user_check: stored.has_check && !stored.follows_input,
             quiet_time: stored.quiet_time,
-            late_start: stored.late_start,
             groups_without_commits: stored.groups_without_commits,
+            ..Goal::default()
         })
     }
 }
@@ -205,12 +221,20 @@ mod tests {
             ),
             (
                 json!({ "feed": {}, "follows_input": true, "guarantee": "ExactlyOnce", "has_check": true }),
-                Some(ResultCheck::Destinations(Destinations { guarantee: Some(guarantee), expected: None })),
+                Some(ResultCheck::Comparison(Comparison {
+                    guarantee: Some(guarantee),
+                    reads_stores: true,
+                    ..Comparison::default()
+                })),
                 false,
             ),
             (
                 json!({ "feed": feed("SameResult") }),
-                Some(ResultCheck::SameResult(SameResult { outputs: outputs(), reference: None })),
+                Some(ResultCheck::Comparison(Comparison {
+                    is_same_result: true,
+                    topics: outputs(),
+                    ..Comparison::default()
+                })),
                 false,
             ),
             (json!({ "feed": { "input": "in" }, "has_check": true }), None, true),

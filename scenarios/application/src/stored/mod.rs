@@ -3,5 +3,6 @@
 pub(crate) mod command_options;
 mod envelope;
 pub(crate) mod goal;
+mod last_values;
 mod old_formats;
 pub(crate) mod recording;

@@ -3,8 +3,8 @@
 //! Each `take_` function reads one form of a goal, and returns it with the bytes after it.
 
 use super::goal::{Expectation, StoredFeed, StoredGoal};
+use super::last_values::LastValues;
 use crate::Details;
-use crate::input::last_values::Reference;
 use bytes::Bytes;
 use serde::Deserialize;
 use std::time::Duration;
@@ -50,8 +50,9 @@ struct PlainGoal {
     feed: Option<PlainFeed>,
     quiet_time: Option<Duration>,
     has_check: bool,
-    reference: Option<Reference>,
-    late_start: Duration,
+    reference: Option<LastValues>,
+    /// Only runs without faults had one, and they were never stored.
+    _late_start: Duration,
 }
 
 #[derive(Deserialize)]
@@ -72,15 +73,8 @@ impl From<PlainFeed> for StoredFeed {
 }
 
 impl From<PlainGoal> for StoredGoal {
-    fn from(PlainGoal { feed, quiet_time, has_check, reference, late_start }: PlainGoal) -> Self {
-        StoredGoal {
-            feed: feed.map(StoredFeed::from),
-            quiet_time,
-            has_check,
-            reference,
-            late_start,
-            ..StoredGoal::default()
-        }
+    fn from(PlainGoal { feed, quiet_time, has_check, reference, .. }: PlainGoal) -> Self {
+        StoredGoal { feed: feed.map(StoredFeed::from), quiet_time, has_check, reference, ..StoredGoal::default() }
     }
 }
 
@@ -96,23 +90,17 @@ pub(super) fn take_plain_goal(content: &[u8]) -> Option<(StoredGoal, &[u8])> {
 
 /// The goal of recordings of version 4, and of options of version 3. Its records have details.
 pub(super) fn take_detailed_goal(content: &[u8]) -> Option<(StoredGoal, &[u8])> {
-    let ((feed, quiet_time, has_check, reference, late_start, groups_without_commits), rest) =
-        postcard::take_from_bytes(content).ok()?;
+    let ((feed, quiet_time, has_check, reference, _late_start, groups_without_commits), rest): (
+        (_, _, _, _, Duration, _),
+        _,
+    ) = postcard::take_from_bytes(content).ok()?;
     let feed = Option::map(feed, |(plain, burst, details, is_json): (PlainFeed, _, Vec<Details>, _)| StoredFeed {
         burst,
         details,
         is_json,
         ..plain.into()
     });
-    let goal = StoredGoal {
-        feed,
-        quiet_time,
-        has_check,
-        reference,
-        late_start,
-        groups_without_commits,
-        ..StoredGoal::default()
-    };
+    let goal = StoredGoal { feed, quiet_time, has_check, reference, groups_without_commits, ..StoredGoal::default() };
     Some((goal, rest))
 }
 

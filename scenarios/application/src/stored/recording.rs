@@ -1,10 +1,11 @@
 //! The file with which `trial replay` repeats a run with outside clients.
 //!
-//! Its header is a [`ClientSetup`]. Its body contains the [`GoalData`], the inputs and the last tick.
+//! Its header is a [`ClientSetup`]. Its body contains the [`GoalData`], the inputs, the last tick, and the
+//! final states of the runs without faults.
 
 use super::envelope::{self, Format, GoalData, damaged};
 use super::old_formats;
-use crate::{Goal, Input};
+use crate::{Goal, Input, Reference};
 use serde::{Deserialize, Serialize};
 
 /// The name of the recording in a run's folder.
@@ -13,7 +14,7 @@ pub const RECORDING: &str = "outside.bin";
 /// The highest value of `--max-size`.
 pub const MAX_SIZE: u64 = 16 << 30;
 
-const FORMAT: Format = Format { name: "a recording of `trial serve`", magic: b"kafka-trial outside\n", version: 6 };
+const FORMAT: Format = Format { name: "a recording of `trial serve`", magic: b"kafka-trial outside\n", version: 7 };
 
 /// What decides a run with outside clients, besides its scenario, its seed and its inputs.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -43,7 +44,9 @@ impl Recording {
     pub fn encode(&self) -> Vec<u8> {
         let mut header = self.plan.clone();
         let data = GoalData::take(&mut header.goal);
-        FORMAT.seal(&header, &(data, &self.inputs, self.last_tick))
+        let states =
+            self.plan.goal.comparison().and_then(|comparison| comparison.reference.as_ref()).map(Reference::recorded);
+        FORMAT.seal(&header, &(data, &self.inputs, self.last_tick, states))
     }
 
     /// # Errors
@@ -51,10 +54,19 @@ impl Recording {
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
         let recording = match FORMAT.unseal(bytes)? {
             (version @ 1..=5, content) => Self::of_old_version(version, &content),
-            (_, content) => envelope::split(&content).map(|(plan, (data, inputs, last_tick)): (ClientSetup, _)| {
+            (6, content) => envelope::split(&content).map(|(plan, (data, inputs, last_tick)): (ClientSetup, _)| {
                 let plan = ClientSetup { goal: GoalData::restore(data, plan.goal), ..plan };
                 Recording { plan, inputs, last_tick }
             }),
+            (_, content) => {
+                envelope::split(&content).map(|(plan, (data, inputs, last_tick, states)): (ClientSetup, _)| {
+                    let mut goal = GoalData::restore(data, plan.goal);
+                    if let Some(comparison) = goal.comparison_mut() {
+                        comparison.reference = Option::map(states, Reference::Recorded);
+                    }
+                    Recording { plan: ClientSetup { goal, ..plan }, inputs, last_tick }
+                })
+            }
         };
         recording.filter(|recording| recording.plan.goal.is_valid()).ok_or_else(damaged)
     }

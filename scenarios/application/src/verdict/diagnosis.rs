@@ -1,12 +1,12 @@
 //! The sentences that lead from a failure of the application to its cause.
 
 use super::copies::Shortfall;
-use super::requirements::{RESULTS_COMPLETE, RESULTS_ONCE};
 use crate::activity::client_settings::Risk;
 use crate::activity::progress::{Hang, LastStart, Missing, Overdue};
 use crate::{Activity, Ending, ExternalClients, Judged, Seen, Stop};
 use checker::{OpKind, Outcome};
 use reports::text::{counted, moment};
+use scenarios_results::{RESULTS_COMPLETE, RESULTS_ONCE, SAME_RESULT};
 use scenarios_system::log::frequent_timers::Frequent;
 
 /// Frequent wakeups for this many seconds are worth a line even if the application has caught up.
@@ -81,7 +81,7 @@ impl ExternalClients {
         }
 
         // A check of the user can fail for a loss and for a repetition.
-        let is_open = failed.contains(&reports::OWN_CHECK) || failed.contains(&"same-result");
+        let is_open = failed.contains(&reports::OWN_CHECK) || failed.contains(&SAME_RESULT);
         let has_lost = failed.contains(&"copies-complete") || failed.contains(&RESULTS_COMPLETE);
         let has_repeated = failed.contains(&"copies-once") || failed.contains(&RESULTS_ONCE);
         let has_doubtful_send =

@@ -1,6 +1,5 @@
 //! What a run leaves.
 
-use crate::input::sightings::Fate;
 use crate::{Profile, Recording};
 use broker_wire::ApiKey;
 use reports::RunReport;
@@ -21,11 +20,9 @@ pub struct Finished {
     pub http_conversations: Vec<(String, String)>,
     /// The first topics whose metadata it has asked for.
     pub topics: Vec<String>,
-    /// What became of its input, if that was followed.
-    pub fate: Option<Result<Fate, String>>,
+    /// What became of its input, if its final state was read.
+    pub outcome: Option<Result<std::sync::Arc<scenarios_results::Outcome>, String>>,
     pub profile: Profile,
-    /// The last value of each key that it wrote, with `--expect same-result`.
-    pub results: crate::input::last_values::Results,
     /// What it printed inside the world.
     pub log: Vec<u8>,
     /// What it printed in real time, if that was kept.
@@ -46,7 +43,7 @@ impl From<BrokerRun> for Finished {
 
 impl From<(RunReport, Vec<Checkpoint>)> for Finished {
     fn from((report, checkpoints): (RunReport, Vec<Checkpoint>)) -> Self {
-        let (requests, conversations, results, log, given_up, machine) = Default::default();
+        let (requests, conversations, log, given_up, machine) = Default::default();
         Finished {
             report,
             checkpoints,
@@ -54,8 +51,7 @@ impl From<(RunReport, Vec<Checkpoint>)> for Finished {
             conversations,
             http_conversations: Vec::new(),
             topics: Vec::new(),
-            fate: None,
-            results,
+            outcome: None,
             log,
             profile: Profile::default(),
             log_file: None,

@@ -1,13 +1,10 @@
 //! The checks of an application, and the explanations of its failures.
 
 mod copies;
-pub mod databases;
 mod diagnosis;
-mod fault_free_runs;
 pub(crate) mod finished;
+pub(crate) mod outcome;
 mod requirements;
-mod results;
-mod same_result;
 mod summary;
 pub(crate) mod user_check;
 

@@ -3,11 +3,9 @@
 use crate::{Goal, Guarantee, Judged, ResultCheck};
 use checker::RequirementKind::Application;
 use checker::{CheckOutcome, Requirement, Requirements};
+use scenarios_results::{RESULTS_COMPLETE, SAME_RESULT};
 
 pub(crate) const COPIES_COMPLETE: &str = "copies-complete";
-pub(crate) const RESULTS_COMPLETE: &str = "results-complete";
-pub(crate) const RESULTS_ONCE: &str = "results-once";
-pub(crate) const SAME_RESULT: &str = "same-result";
 
 impl ResultCheck {
     /// The requirements that the check declares. `has_aborted`: the input begins with aborted records.
@@ -19,12 +17,11 @@ impl ResultCheck {
                 names.extend(has_aborted.then_some("copies-committed"));
                 names
             }
-            ResultCheck::Destinations(check) => match check.expected {
-                Some(Ok(_)) => vec![RESULTS_COMPLETE],
+            ResultCheck::Comparison(check) => match check.baseline() {
+                Some(Ok(_)) => vec![RESULTS_COMPLETE, SAME_RESULT],
                 // A fault-free run has nothing to compare with. After an error, the result is reported as unchecked.
                 None | Some(Err(_)) => Vec::new(),
             },
-            ResultCheck::SameResult(check) => Vec::from_iter(check.reference.as_ref().map(|_| SAME_RESULT)),
         }
     }
 }

@@ -1,20 +1,18 @@
 //! The verdict on outside clients and their command.
 
 use super::copies::{Due, Shortfall};
-use super::databases::has_readable_tables;
-use super::requirements::{COPIES_COMPLETE, RESULTS_COMPLETE};
-use super::{RESULT, results, user_check};
-use crate::input::sightings::Fate;
-use crate::{Activity, Destinations, Ending, Judged, ResultCheck, Seen};
+use super::requirements::COPIES_COMPLETE;
+use super::{RESULT, outcome, user_check};
+use crate::{Activity, Comparison, Ending, Judged, Seen};
 use crate::{ExternalClients, Stop};
 use checker::RequirementKind::Application;
 use checker::{CheckResult, Reason, Requirement};
-use reports::Unverified;
 use reports::impact::Kind;
 use reports::text::{counted, moment};
+use scenarios_results::{Outcome, RESULTS_COMPLETE, judge_last_request};
 use scenarios_runner::phases::NOT_REPEATABLE;
 use scenarios_system::Exit;
-use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 const NOT_CHECKED: &str = "the result of the application was not checked; add --check";
@@ -53,7 +51,7 @@ impl ExternalClients {
         let has_input = goal.has_input() || self.is_system();
         let has_assertions = judged.checks.iter().any(|check| check.id == "assertions");
         let advice = match () {
-            () if let Some(Destinations { expected: Some(Err(why)), .. }) = goal.destinations() => {
+            () if let Some(Err(why)) = goal.comparison().and_then(Comparison::baseline) => {
                 Some(format!("{NOT_CHECKED} or --copies, because {why}"))
             }
             () if goal.judges_result() => None,
@@ -64,7 +62,7 @@ impl ExternalClients {
             () => None,
         };
         // An exit code does not show what became of the input that `trial` has written.
-        let is_blind = goal.has_input() && !has_assertions;
+        let is_blind = goal.has_input() && !has_assertions || goal.needs_unchanged_input();
         judged.requirements.extend(advice.map(|reason| Application.missing(RESULT, &reason).required_if(is_blind)));
 
         // Only the comparison of input and output counts the records that an application drops or repeats.
@@ -139,21 +137,13 @@ impl ExternalClients {
             judged.requirements.add(Application.missing(COPIES_COMPLETE, &reason));
         }
 
-        if due != Due::None && is_readable {
-            match &goal.check {
-                // The copies are judged above, because they explain a failure of the command.
-                Some(ResultCheck::Copies(_)) | None => {}
-                Some(ResultCheck::Destinations(check)) => {
-                    activity.fate = Some(self.follow_input(check, seen, &activity, doubt, &mut judged));
-                }
-                Some(ResultCheck::SameResult(check)) => {
-                    if let Some(feed) = goal.feed() {
-                        activity.results = check.judge(feed, seen, doubt, &mut judged);
-                    }
-                }
-            }
+        if let Some(comparison) = goal.comparison().filter(|_check| due != Due::None && is_readable) {
+            let outcome = outcome::at_end(self, seen, &activity).map(Arc::new);
+            compare(comparison, &outcome, &activity, doubt, &mut judged);
+            activity.outcome = Some(outcome);
         }
         if goal.has_user_check {
+            judged.checks.extend(judge_last_request(&activity.attempts));
             // The user's check decides what the number of copies cannot.
             judged.requirements = judged.requirements.into_iter().filter(|listed| listed.name != RESULT).collect();
             user_check::judge(&activity, doubt, &mut judged);
@@ -164,47 +154,6 @@ impl ExternalClients {
         self.diagnose(seen, &activity, &mut judged);
         judged.lines.extend(activity.remarks.iter().cloned());
         judged
-    }
-
-    /// Judges what became of the input, if it is known where that has to arrive.
-    fn follow_input(
-        &self,
-        check: &Destinations,
-        seen: &Seen<'_>,
-        activity: &Activity,
-        doubt: Option<&str>,
-        judged: &mut Judged,
-    ) -> Result<Fate, String> {
-        let goal = &self.plan.goal;
-        let fate = results::observe(goal, seen, activity, self.plan.wall_ms);
-        let Some(Ok(expected)) = &check.expected else { return fate };
-        let Some(identifiers) = &self.identifiers else { return fate };
-        judged.requirements.extend(self.unread_servers(activity));
-        match (&fate, activity.processes.notices.own_gaps()) {
-            (Err(why), _) => judged.requirements.add(Application.missing(RESULTS_COMPLETE, why)),
-            (Ok(fate), Some(gap)) if !expected.is_complete(fate) => {
-                let why = format!("results are missing, and the simulation may be why: {gap}");
-                judged.requirements.add(Application.missing(RESULTS_COMPLETE, &why));
-            }
-            (Ok(fate), _) => results::judge((expected, check.guarantee), (fate, identifiers), doubt, judged),
-        }
-        fate
-    }
-
-    /// A requirement for each server that may keep results, and whose protocol and tables are unknown.
-    fn unread_servers(&self, activity: &Activity) -> Vec<Requirement> {
-        let unknown = activity
-            .processes
-            .conversations
-            .keys()
-            .filter(|pair| !activity.processes.http_conversations.contains(*pair));
-        let servers = unknown.filter_map(|(_, server)| self.members().get(*server));
-        let unread = servers.filter(|server| !has_readable_tables(server)).filter_map(|server| server.service.clone());
-        let requirement = |name: String| {
-            let reason = format!("What the application stores in {name} is not checked; --check can read it.");
-            Unverified::Store.of(name, &reason)
-        };
-        BTreeSet::from_iter(unread).into_iter().map(requirement).collect()
     }
 
     pub(crate) fn who(&self, index: usize) -> String {
@@ -360,6 +309,31 @@ impl ExternalClients {
         judged.lines.extend(others.map(|line| line + "."));
         judged.checks.push(check);
     }
+}
+
+/// Compares a run with those without faults, unless it is one of them.
+fn compare(
+    comparison: &Comparison,
+    outcome: &Result<Arc<Outcome>, String>,
+    activity: &Activity,
+    doubt: Option<&str>,
+    judged: &mut Judged,
+) {
+    let Some(Ok((baseline, experiment))) = comparison.baseline() else { return };
+    let mut judgement = match outcome {
+        Ok(outcome) => baseline.judge(outcome, &**experiment, doubt),
+        Err(why) => return judged.requirements.add(Application.missing(RESULTS_COMPLETE, why)),
+    };
+    if let Some(gap) = activity.processes.notices.own_gaps()
+        && judgement.checks.iter().any(|check| check.violations_in_all > 0)
+    {
+        let why = format!("the results differ from those without faults, and the simulation may be why: {gap}");
+        return judged.requirements.add(Application.missing(RESULTS_COMPLETE, &why));
+    }
+    judged.checks.append(&mut judgement.checks);
+    judged.requirements.extend(judgement.requirements);
+    judged.lines.append(&mut judgement.lines);
+    judged.notes.append(&mut judgement.notes);
 }
 
 /// Reports that the command was stopped while copies were missing.

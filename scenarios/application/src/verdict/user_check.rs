@@ -12,8 +12,11 @@ use std::time::Duration;
 
 /// The pauses between its tries, in seconds. They add up to a minute.
 const PAUSES: [u64; 4] = [2, 6, 16, 36];
-/// The runs that learn an application's destinations wait this long for late results.
+/// A run without faults that serves as a reference or a control has only one try, so it waits this long for late results.
 const LATE_RESULTS: Duration = Duration::from_secs(60);
+const LATE_RESULTS_IN_REAL_TIME: Duration = Duration::from_secs(3);
+/// The time that the withheld record of a control run gets to reach its topic.
+const WRITE_TIME: Duration = Duration::from_secs(1);
 /// One try may take this long.
 pub(crate) const CHECK_TIME: Duration = Duration::from_secs(300);
 /// This many of its last bytes are kept.
@@ -42,13 +45,27 @@ pub(crate) struct Check {
     tries: usize,
     /// Of the first try.
     delay: Duration,
+    not_before: SimTime,
+    has_one_try: bool,
 }
 
 impl Check {
-    pub(crate) fn new(index: usize, goal: &Goal) -> Self {
-        let is_fault_free_run = goal.destinations().is_some_and(|check| check.expected.is_none());
-        let delay = if is_fault_free_run { LATE_RESULTS } else { Duration::ZERO };
-        Check { index, state: if goal.has_check_process() { State::Waiting } else { State::Over }, tries: 0, delay }
+    pub(crate) fn new(index: usize, goal: &Goal, is_simulated: bool) -> Self {
+        let is_reference = goal.comparison().is_some_and(|check| check.reads_stores && check.reference.is_none());
+        let has_one_try = is_reference || goal.withheld.is_some();
+        let delay = if is_simulated { LATE_RESULTS } else { LATE_RESULTS_IN_REAL_TIME };
+        Check {
+            index,
+            state: if goal.has_check_process() { State::Waiting } else { State::Over },
+            tries: 0,
+            delay: if has_one_try { delay } else { Duration::ZERO },
+            not_before: scenarios_runner::history::START + goal.variation.read_at,
+            has_one_try,
+        }
+    }
+
+    pub(crate) fn is_imminent(&self, now: SimTime) -> bool {
+        matches!(self.state, State::Due(at) if at <= now + WRITE_TIME)
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -78,7 +95,8 @@ impl Check {
     ) {
         match self.state {
             State::Waiting | State::AwaitingStart if is_done => {
-                (self.state, mailbox.ends_faults) = (State::Due(now + std::mem::take(&mut self.delay)), true);
+                self.state = State::Due(self.not_before.max(now + std::mem::take(&mut self.delay)));
+                mailbox.ends_faults = true;
             }
             State::Due(at) if at <= now && (self.has_begun() || mailbox.is_calm && !mailbox.ends_faults) => {
                 (self.state, self.tries) = (State::Running(now), self.tries + 1);
@@ -103,7 +121,7 @@ impl Check {
         activity: &mut Activity,
     ) {
         let State::Running(_) = self.state else { return };
-        let can_pass_later = can_change && exit != Exit::Code(0) && !exit.is_refusal_of_shell();
+        let can_pass_later = can_change && !self.has_one_try && exit != Exit::Code(0) && !exit.is_refusal_of_shell();
         if can_pass_later && let Some(pause) = PAUSES.get(self.tries - 1) {
             self.state = State::Due(now + Duration::from_secs(*pause));
             return;

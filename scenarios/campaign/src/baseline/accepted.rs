@@ -10,6 +10,7 @@ const OTHER_NAMES: &[&str] = &[
     reports::NO_NODE_FAILURE,
     reports::AT_MOST,
     reports::OWN_CHECK,
+    "accepts-requests",
     "assertions",
     "command",
     "copies-committed",

@@ -41,8 +41,8 @@ pub(crate) struct ApplicationArgs {
     /// values are compared too if every output value matches an input record with the same key.
     #[arg(long, requires = "copies")]
     pub(crate) changes_values: bool,
-    /// The guarantee to check: how often each input may appear in the results, or the same final values as in a
-    /// fault-free run. Default: at-least-once for topics and endpoints, and exactly-once for tables.
+    /// The guarantee to check: how often each input may appear in the results, or only the same last values as in a
+    /// fault-free run. Default: at-least-once for topics, endpoints and files, and exactly-once for databases.
     #[arg(long, value_enum, requires = "any_input")]
     pub(crate) expect: Option<Expectation>,
     /// A file with one input per line: a key, a tab and a value, only a value, or a JSON object with the `url` and the
@@ -58,7 +58,7 @@ pub(crate) struct ApplicationArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_time_limit)]
     pub(crate) quiet_time: Option<Duration>,
     /// The number of input records to generate if --input is not given. Use 0 if the application produces its own
-    /// input. Default: 300, or 30 for an HTTP request with `{id}`.
+    /// input. Default: 300, or 30 for a template of HTTP requests.
     #[arg(long, value_name = "N", requires = "any_input")]
     #[arg(value_parser = clap::value_parser!(u32).range(..=scenarios_application::MAX_RECORDS as i64))]
     pub(crate) records: Option<u32>,
@@ -116,7 +116,7 @@ pub(crate) enum Expectation {
     AtLeastOnce,
     /// Every input record is copied exactly once.
     ExactlyOnce,
-    /// The final result equals the result of a fault-free run.
+    /// The last value of each key equals that of a fault-free run.
     SameResult,
 }
 

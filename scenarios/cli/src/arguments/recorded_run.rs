@@ -12,6 +12,10 @@ pub(crate) struct RetypedArgs {
     /// The SASL users of the recorded run. Pass them again, because a run's folder stores no passwords.
     #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = UserParser)]
     pub(crate) users: Vec<broker_security::TestUser>,
+    /// The file of HTTP requests that the recorded run used. Pass it again if it contains credentials, because a run's
+    /// folder does not store them.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) input: Option<std::path::PathBuf>,
     /// The broker that the recorded run used. For safety, this choice is never read from the run's folder.
     #[arg(long, value_name = "VERSION|DIR|FILE")]
     pub(crate) kafka: Option<String>,

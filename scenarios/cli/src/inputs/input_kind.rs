@@ -48,6 +48,14 @@ pub(super) fn of_file(path: &Path, args: &ApplicationArgs) -> Result<InputKind> 
     }
 }
 
+/// Reads a file of requests only for its credentials, which the folder of a run refers to.
+pub(crate) fn learn_secrets(path: Option<&Path>) -> Result<()> {
+    let Some(path) = path else { return Ok(()) };
+    let requests = read_file(path).and_then(|bytes| Requests::read(&bytes, None, None));
+    let requests = requests.map_err(|why| Error::invalid_file(path, why))?;
+    requests.map(drop).ok_or_else(|| Error::usage("the folder of a run has its records; remove --input"))
+}
+
 /// Runs the application without input. It has nothing to write then, so it asks only for the topics that it reads.
 pub(super) fn subscribed_topic(mut application: Application, mut scenario: Scenario) -> Result<String> {
     application.options.time_limit = if application.deployment.file.is_some() { 10 * SUBSCRIBING } else { SUBSCRIBING };

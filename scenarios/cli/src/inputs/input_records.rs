@@ -3,8 +3,8 @@
 use crate::arguments::{ApplicationArgs, Expectation, InputFormat};
 use bytes::Bytes;
 use scenarios_application::{
-    Copies, Details, Feed, Goal, GoalInput, Guarantee, MAX_RECORDS, MAX_TIME_LIMIT, ResultCheck, SameResult,
-    generated_records, is_of_kcat, read_json_records, read_records,
+    Comparison, Copies, Details, Feed, Goal, GoalInput, Guarantee, MAX_INPUT_MIB, MAX_RECORDS, MAX_TIME_LIMIT,
+    ResultCheck, generated_records, is_of_kcat, read_json_records, read_records,
 };
 use scenarios_file::Scenario;
 use scenarios_program::{Error, Result};
@@ -13,7 +13,6 @@ use std::path::Path;
 
 const DEFAULT_RECORDS: u32 = 300;
 pub(super) const TOO_SLOW: &str = "at this --rate, the input takes 12h or more, which is the limit of a run";
-const MAX_INPUT_MIB: u64 = 128;
 /// Times of this century in seconds.
 const SECONDS: std::ops::Range<i64> = 946_684_800..4_102_444_800;
 
@@ -89,7 +88,11 @@ fn requested_check(args: &ApplicationArgs) -> Result<Option<ResultCheck>> {
     let guarantee = match args.expectation() {
         None => return Ok(None),
         Some(Expectation::SameResult) => {
-            return Ok(Some(ResultCheck::SameResult(SameResult { outputs, reference: None })));
+            return Ok(Some(ResultCheck::Comparison(Comparison {
+                is_same_result: true,
+                topics: outputs,
+                ..Comparison::default()
+            })));
         }
         Some(Expectation::AtLeastOnce) => Guarantee::AtLeastOnce,
         Some(Expectation::ExactlyOnce) => Guarantee::ExactlyOnce,

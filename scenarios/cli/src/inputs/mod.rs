@@ -2,7 +2,7 @@
 
 pub(crate) mod corpus;
 pub(crate) mod folders;
-mod input_kind;
+pub(crate) mod input_kind;
 pub(crate) mod input_records;
 pub(crate) mod known_failures;
 pub(crate) mod real_time_application;

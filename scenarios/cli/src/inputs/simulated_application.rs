@@ -6,9 +6,9 @@ use super::real_time_application::{check_topics, healthy, replace_workloads};
 use super::selection::load_scenario_for;
 use crate::arguments::{ApplicationArgs, Common, Expectation, ProgramArgs, SimulationArgs};
 use broker_security::{TestListener, TestUser};
+use scenarios_application::simulated::stores::reading_member;
 use scenarios_application::simulated::{Application, CommandOptions, ContainerFlags};
-use scenarios_application::verdict::databases::table_dump;
-use scenarios_application::{Destinations, Goal, GoalInput, Guarantee, Identifiers, Requests, ResultCheck};
+use scenarios_application::{Comparison, Goal, GoalInput, Guarantee, Requests, ResultCheck};
 use scenarios_file::{Action, ClientKind, Loaded, Scenario};
 use scenarios_host::machine::Machine;
 use scenarios_host::machine::bundle::Bundle;
@@ -18,9 +18,6 @@ use scenarios_system::{Compose, Deployment, Member, Role};
 use std::ffi::OsString;
 use std::path::Path;
 use std::sync::Arc;
-
-const NO_IDENTIFIER: &str = "the input has no identifier to follow; give each line its own key or JSON value, \
-    with at least 5 characters or 7 digits, or add --check";
 
 /// The programs on the command line: the flags, and the words after `--`.
 pub(crate) type Typed<'a> = (&'a ProgramArgs, &'a [OsString]);
@@ -56,26 +53,22 @@ pub(crate) fn read(given: &SimulationArgs) -> Result<Application> {
     with_input(&args, None)
 }
 
-/// The input of a simulated application. Unless a flag asks for another check, each input is followed to its results.
+/// The input of a simulated application. Unless a flag asks for another check, its final state is compared.
 fn goal_of(args: &ApplicationArgs, requests: Option<Requests>, is_system: bool) -> Result<Goal> {
     let guarantee = match args.expect {
         _ if args.copies.is_some() => return goal(args, false, is_system),
-        Some(Expectation::SameResult) if requests.is_some() => {
-            return Err(Error::usage("`--expect same-result` needs records as the input, and not HTTP requests"));
-        }
-        Some(Expectation::SameResult) => return goal(args, false, is_system),
         Some(Expectation::AtLeastOnce) => Some(Guarantee::AtLeastOnce),
         Some(Expectation::ExactlyOnce) => Some(Guarantee::ExactlyOnce),
-        None => None,
+        Some(Expectation::SameResult) | None => None,
     };
     let mut of_records = ApplicationArgs::clone(args);
     of_records.expect = None;
     of_records.input.take_if(|_path| requests.is_some());
     let mut goal = goal(&of_records, false, is_system || requests.is_some())?;
     goal.input = requests.map(GoalInput::Requests).or(goal.input);
-    let guarantee = if args.has_input() { guarantee } else { None };
-    if guarantee.is_some() || Identifiers::of(&goal).is_some() {
-        goal.check = Some(ResultCheck::Destinations(Destinations { guarantee, expected: None }));
+    let is_same_result = args.expect == Some(Expectation::SameResult);
+    if goal.input_count() > 0 || goal.has_input() && args.expect.is_some() {
+        goal.check = Some(ResultCheck::Comparison(Comparison { guarantee, is_same_result, ..Comparison::default() }));
     }
     if goal.feeding_time() >= scenarios_application::MAX_TIME_LIMIT {
         return Err(Error::usage(super::input_records::TOO_SLOW));
@@ -83,19 +76,21 @@ fn goal_of(args: &ApplicationArgs, requests: Option<Requests>, is_system: bool) 
     Ok(goal)
 }
 
-/// Gives the application the check that dumps its tables, unless it has a check of its own.
+/// Gives the application the member that reads its stores, unless it has a check of its own.
 fn add_default_check(members: &mut Vec<Member>, goal: &mut Goal) -> Result<()> {
     goal.has_user_check = members.last().is_some_and(|last| last.role == Role::Check);
     goal.requests().map_or(Ok(()), |requests| requests.check_hosts(members)).map_err(Error::Usage)?;
-    match &goal.check {
-        Some(ResultCheck::Destinations(check)) => match (goal.has_user_check, check.guarantee) {
-            (true, Some(_)) => return Err(Error::usage("beside a check of your own, this --expect needs --copies")),
-            (true, None) => goal.check = None,
-            (false, Some(_)) if Identifiers::of(goal).is_none() => return Err(Error::usage(NO_IDENTIFIER)),
-            (false, _) => members.push(table_dump(members)),
-        },
-        None if goal.requests().is_some() && !goal.has_user_check => return Err(Error::usage(NO_IDENTIFIER)),
-        Some(ResultCheck::Copies(_) | ResultCheck::SameResult(_)) | None => {}
+    let has_user_check = goal.has_user_check;
+    match goal.comparison_mut() {
+        Some(Comparison { guarantee: Some(_), .. }) if has_user_check => {
+            return Err(Error::usage("beside a check of your own, this --expect needs --copies"));
+        }
+        Some(Comparison { is_same_result: false, .. }) if has_user_check => goal.check = None,
+        Some(comparison) if !has_user_check && comparison.topics.is_empty() => {
+            comparison.reads_stores = true;
+            members.push(reading_member(members));
+        }
+        Some(_) | None => {}
     }
     Ok(())
 }

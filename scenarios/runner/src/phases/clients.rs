@@ -64,9 +64,9 @@ impl Seen<'_> {
         self.details.texts.get(&id).cloned().unwrap_or_else(|| format!("bytes with the hash {id:016x}"))
     }
 
-    /// The index of the input for each identifier in the key or value with this id.
-    pub fn inputs_in(&self, id: u64) -> &[u32] {
-        self.details.mentions.of(id)
+    /// The record of a value, if the wire has kept it.
+    pub fn record(&self, value: checker::ValueId) -> Option<&broker_wire::record_batch::Record> {
+        self.details.contents.of(&self.payload(value)?)
     }
 
     pub fn shadowed(&self) -> &[Shadowed] {

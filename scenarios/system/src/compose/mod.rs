@@ -38,6 +38,8 @@ use std::collections::BTreeMap;
 
 /// The service that the instances of `-- COMMAND` form beside a project.
 const COMMAND: &str = "command";
+/// The extension of a service that names the command which prints its data.
+const DUMP: &str = "x-trial-dump";
 
 /// A project, with the user's choice of its services.
 pub struct Plan<'a> {
@@ -210,8 +212,11 @@ impl<'a> Plan<'a> {
         peers.extend(network::extra_hosts(service)?);
 
         let waits_for = |index: &usize| service.depends_on.contains_key(hosts[*index]);
+        let dump = service.other.get(DUMP).map(|value| value.as_str().unwrap_or_default().to_owned());
+        dump.iter().try_for_each(|text| crate::system_file::line(DUMP, text).map(drop))?;
         Ok(Member {
             name: host_name(name),
+            dump,
             role: if is_awaited(Condition::Completed) { Role::Once } else { Role::Service },
             after: (0..hosts.len()).filter(waits_for).collect(),
             environment: service.variables().map(|(name, value)| (name.clone(), value.clone())).collect(),

@@ -32,6 +32,10 @@ pub struct ProcessLog {
     pub conversations: LeanMap<(usize, usize), [u64; 2]>,
     /// The clients and servers of plain HTTP.
     pub http_conversations: LeanSet<(usize, usize)>,
+    /// For each server and port, the first bytes of some connections. They show the protocol and the login.
+    pub openings: LeanMap<(usize, u16), Vec<Vec<u8>>>,
+    /// The inodes that each member has synced.
+    pub synced_files: LeanSet<(usize, u32)>,
 }
 
 impl AsMut<ProcessLog> for ProcessLog {

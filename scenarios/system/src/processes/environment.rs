@@ -13,7 +13,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 /// `KAFKA_TRIAL_DIR`
-pub(crate) const DATA: &str = "/kafka-trial/data";
+pub const DATA: &str = "/kafka-trial/data";
 /// The folder with the certificates and the settings of clients.
 pub const SETTINGS: &str = "/kafka-trial/client";
 /// `KAFKA_TRIAL_INPUT`

@@ -28,6 +28,6 @@ pub trait Owner: Send + Sync {
         false
     }
 
-    /// The process has answered this POST, PUT or PATCH request with a status of 2xx.
+    /// The process has answered this POST, PUT, PATCH or DELETE request with a status of 2xx or 409.
     fn accepted_http_write(&self, _request: &[u8]) {}
 }

@@ -156,6 +156,10 @@ impl sim_guest::Host for Process {
         self.log.with(|log| log.wakeups.count(self.instance, self.world.now()));
     }
 
+    fn synced(&mut self, inode: u32) {
+        self.log.with(|log| log.synced_files.insert((self.instance, inode)));
+    }
+
     fn note(&mut self, writer: u32, bytes: &[u8]) {
         self.log.with(|log| log.assertions.write((self.instance, writer), moment(self.world.now()), bytes));
     }

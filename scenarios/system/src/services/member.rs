@@ -5,7 +5,7 @@ use crate::missing_server::MissingServer;
 use broker_types::lean::LeanSet;
 use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// A service has to listen on its port after this long.
@@ -36,6 +36,8 @@ pub struct Member {
     pub role: Role,
     pub command: Vec<String>,
     pub setup: Option<Vec<String>>,
+    /// A line for a shell that prints the service's data.
+    pub dump: Option<String>,
     /// The port on which the service listens when it is ready.
     pub port: Option<u16>,
     /// The ports on the loopback interfaces of other hosts that lead to it, each with its own port.
@@ -110,10 +112,16 @@ impl Member {
         if count == 1 { vec![first] } else { (1..=count).map(numbered).collect() }
     }
 
-    /// The member's command, its setup and its health check.
+    /// The member's command, its setup, its health check and its dump.
     pub(crate) fn commands(&self) -> impl Iterator<Item = &[String]> {
         let health = self.health().map(|health| &health.test);
-        [&self.command].into_iter().chain(&self.setup).chain(health).map(Vec::as_slice)
+        [&self.command].into_iter().chain(&self.setup).chain(health).map(Vec::as_slice).chain([self.dump.as_slice()])
+    }
+
+    /// The path under which the member sees a file of a shared volume, if it can write that file.
+    pub fn path_of_shared(&self, in_source: &Path) -> Option<PathBuf> {
+        let mut mounts = self.container.iter().flat_map(Container::durable_mounts).filter(|mount| !mount.is_read_only);
+        mounts.find_map(|mount| Some(mount.target.join(in_source.strip_prefix(mount.shared_as.as_ref()?).ok()?)))
     }
 
     pub fn health(&self) -> Option<&super::container::Health> {

@@ -16,16 +16,37 @@ fn take_tree(names: &mut LeanMap<PathBuf, u32>, root: &Path) -> Vec<(PathBuf, u3
     paths.iter().filter_map(|path| names.remove_entry(path)).collect()
 }
 
-/// What a host has written: each path with its [`FileStatus::kind`], and its content or the target of its link.
+/// A name that a guest has created or changed.
+pub struct WrittenFile {
+    /// The absolute path.
+    pub path: PathBuf,
+    /// [`FileStatus::kind`]
+    pub kind: u32,
+    /// The same in each start of the guest.
+    pub inode: u32,
+    /// For a link, its target.
+    pub content: Bytes,
+}
+
+/// What a host has written.
 #[must_use]
-pub fn written_files(disk: DiskContent) -> Vec<(PathBuf, u32, Bytes)> {
+pub fn written_files(disk: DiskContent) -> Vec<WrittenFile> {
     let disk = LeanMap::from_iter(disk);
     let Some(records) = disk.get(JOURNAL).map(|bytes| journal::read(bytes).0.concat()) else {
-        return disk.into_iter().map(|(path, content)| (path.into(), FileStatus::FILE, content)).collect();
+        let file =
+            |(path, content): (String, _)| WrittenFile { path: path.into(), kind: FileStatus::FILE, inode: 0, content };
+        return disk.into_iter().map(file).collect();
     };
+    files_after(changes(&records), &|inode| disk.get(&format!("{FOLDER}/{inode}")).cloned())
+}
 
+/// The names that these changes leave. `content` returns the bytes of an inode, if it has any.
+pub(crate) fn files_after(
+    changes: impl Iterator<Item = Change>,
+    content: &dyn Fn(u32) -> Option<Bytes>,
+) -> Vec<WrittenFile> {
     let (mut names, mut inodes) = (LeanMap::new(), LeanMap::new());
-    for change in changes(&records) {
+    for change in changes {
         match change {
             Change::Inode { inode, mode, target } => {
                 inodes.entry(inode).or_insert((mode & FileStatus::KIND, Bytes::from(target)));
@@ -46,7 +67,7 @@ pub fn written_files(disk: DiskContent) -> Vec<(PathBuf, u32, Bytes)> {
 
     let described = |(path, inode)| {
         let (kind, target) = inodes.get(&inode)?;
-        Some((path, *kind, disk.get(&format!("{FOLDER}/{inode}")).unwrap_or(target).clone()))
+        Some(WrittenFile { path, kind: *kind, inode, content: content(inode).unwrap_or_else(|| target.clone()) })
     };
     names.into_iter().filter_map(described).collect()
 }

@@ -9,7 +9,8 @@ mod open_files;
 
 pub use changed_names::ChangedNames;
 pub use joining::{DiskContent, GuestDisk, join_guests};
-pub use listing::written_files;
+pub(crate) use listing::files_after;
+pub use listing::{WrittenFile, written_files};
 pub(crate) use open_files::OpenFiles;
 
 use crate::errno;

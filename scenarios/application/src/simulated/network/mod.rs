@@ -1,6 +1,7 @@
-//! The connections of simulated processes to the brokers.
+//! The connections of simulated processes to the brokers, and ours to their stores.
 
 mod pipe;
 mod relay;
 pub(crate) mod socket;
+pub(super) mod stream;
 pub(crate) mod tls;

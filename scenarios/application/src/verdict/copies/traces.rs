@@ -152,19 +152,20 @@ impl KeyTrace<'_> {
     }
 }
 
-/// For each topic, the ids of the keys and values that the application has committed, including those that cleanup has
-/// removed. No correct timestamp is before `earliest_ms`.
-pub(crate) fn committed_records(seen: &Seen<'_>, earliest_ms: i64) -> LeanMap<TopicId, Vec<u64>> {
-    let mut all = LeanMap::<_, Vec<_>>::new();
-    for mut trace in Feed::sent(seen, &|send, _| Some(send.key)).into_values() {
-        trace.follow_removed(seen, earliest_ms);
-        let key = trace.sends.first().and_then(|(_, send, _)| send.key);
-        for ((partition, _), value) in trace.found {
-            let value = seen.payload(value).and_then(|payload| payload.value);
-            all.entry(partition.topic).or_default().extend(key.into_iter().chain(value));
-        }
-    }
-    all
+/// The records that the application has committed, including those that cleanup has removed. Those of one partition
+/// are in the order of their offsets, and otherwise the later send comes later. No correct timestamp is before `earliest_ms`.
+pub(crate) fn committed_records(seen: &Seen<'_>, earliest_ms: i64) -> Vec<(TopicId, ValueId)> {
+    let mut trace = Feed::sent(seen, &|_, _| Some(None)).into_values().next().unwrap_or_default();
+    trace.follow_removed(seen, earliest_ms);
+
+    let mut latest = LeanMap::new();
+    let mut all = Vec::from_iter(trace.found.into_iter().map(|((partition, _), value)| {
+        let latest = latest.entry(partition).or_insert(value);
+        *latest = value.max(*latest);
+        (*latest, partition.topic, value)
+    }));
+    all.sort_by_key(|(latest, ..)| *latest);
+    all.into_iter().map(|(_, topic, value)| (topic, value)).collect()
 }
 
 impl Feed {

@@ -15,7 +15,7 @@ use reports::NoteKind::NotSearched;
 use scenarios_application::Finished;
 use scenarios_file::{Action, ClientKind, NoArguments, Scenario, Step, Trigger};
 use scenarios_program::{Error, Result};
-use scenarios_runner::phases::BUG_OF_TRIAL;
+use scenarios_runner::phases::{BUG_OF_TRIAL, Options};
 use scenarios_spec::{ClientSpec, RunSpec};
 use scenarios_system::Role;
 use std::collections::BTreeMap;
@@ -76,7 +76,13 @@ impl Source for Hunt {
 
     fn first_run(&self) -> Result<Option<(RunSpec, Finished)>> {
         let without_faults = self.hunter.spec(seed_of(self.hunter.base.seed, 0), Vec::new());
-        let Attempt { spec, run } = self.hunter.attempt(without_faults).map_err(Error::Machine)?;
+        let Attempt { spec, mut run } = self.hunter.attempt(without_faults).map_err(Error::Machine)?;
+        if run.report.verdict_as_simulated() == checker::Verdict::Pass
+            && let Some(unnoticed) = spec.control(&Options::default()).map_err(Error::Machine)?
+        {
+            run.report.notes.requirements.add(unnoticed);
+            run.report.conclude();
+        }
         self.faulty_runs.get_or_init(|| FaultyRuns::new(self.hunter.clone(), &run, self.resumed.clone()));
         Ok(Some((spec, run)))
     }

@@ -45,6 +45,7 @@ pub(crate) struct TestFixesArgs {
 }
 
 pub(crate) fn test_fixes(folder: &Path, args: &TestFixesArgs, common: &Common) -> Result<Requirements> {
+    crate::inputs::input_kind::learn_secrets(args.retyped.input.as_deref())?;
     let mut recorded = Recorded::load(folder)?;
     if recorded.seed_and_bug().is_none() {
         return Err(Error::usage(

@@ -109,13 +109,15 @@ fn with_stored_run(args: &ShrinkArgs) -> Result<(ShrinkArgs, Option<Application>
         return Ok((args.clone(), simulated_application::optional(&args.simulation)?));
     }
     let folder = folder_of(args.scenario.as_ref());
+    let mut simulation = args.simulation.clone();
+    crate::inputs::input_kind::learn_secrets(simulation.application.input.take().as_deref())?;
     let recorded = Recorded::load(&folder)?;
     let (seed, bug) = recorded
         .seed_and_bug()
         .ok_or_else(|| Error::usage("this run had an application; `trial hunt` shrinks its faults"))?;
     let scenario = folder.join(SCENARIO).to_string_lossy().into_owned();
     let SimulationArgs { hosts, programs, command, .. } = &args.simulation;
-    if let Some(flag) = args.simulation.given().filter(|flag| *flag != "--user" || !recorded.has_guests()) {
+    if let Some(flag) = simulation.given().filter(|flag| *flag != "--user" || !recorded.has_guests()) {
         return Err(Error::Usage(format!("the folder of a run has its options; remove {flag}")));
     }
     let application = recorded.application(("shrink", &folder), &hosts.users, (programs, command))?;

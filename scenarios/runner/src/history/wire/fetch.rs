@@ -132,8 +132,8 @@ impl Wire {
                 let (first, position) = (poll.records.len(), poll.position);
                 let has_append_time = header.timestamp_type() == TimestampType::LogAppendTime;
                 poll.records.extend(records.filter(|record| record.offset >= position).map(|record| {
-                    let Digests { whole, content, .. } = Digests::of(&record);
-                    let digest = if has_append_time { content } else { whole };
+                    let Digests { whole, payload, .. } = Digests::of(&record);
+                    let digest = if has_append_time { payload.content } else { whole };
                     Read {
                         offset: record.offset,
                         value: None,

@@ -85,7 +85,7 @@ impl Wire {
         }
 
         let mut details = Details { texts: self.texts.take().unwrap_or_default(), ..Details::default() };
-        details.mentions = std::mem::take(&mut self.mentions);
+        details.contents = std::mem::take(&mut self.contents);
         for batch in &self.sends.batches {
             if let Some(partition) = topics.find(batch.partition).filter(|_| batch.replaced_records() > 0) {
                 *details.replaced.entry(names[&partition.topic].clone()).or_default() += batch.replaced_records();
@@ -98,7 +98,7 @@ impl Wire {
                 let stored = matcher.later_attempts.get(&send.value).unwrap_or(&batch.records[delta]);
                 (send.key, send.is_tombstone) = (stored.key, stored.payload.value.is_none());
                 details.payloads.push((send.value, Payload { instance: batch.instance, ..stored.payload }));
-                for other in batch.at(delta).filter(|other| other.content != stored.content) {
+                for other in batch.at(delta).filter(|other| other.payload.content != stored.payload.content) {
                     let partition = topics.find(batch.partition);
                     details.shadowed.extend(partition.map(|partition| Shadowed { partition, key: other.key }));
                 }
@@ -163,7 +163,7 @@ impl<'a> Matcher<'a> {
                 continue;
             }
             for (delta, record) in batches[index].records.iter().enumerate() {
-                for digest in [record.whole, record.content] {
+                for digest in [record.whole, record.payload.content] {
                     matcher.others.entry((partition, delta, digest)).or_default().push_back(index);
                 }
             }
@@ -183,7 +183,7 @@ impl<'a> Matcher<'a> {
             let value = *read.value.insert(ValueId((batch.first + delta) as u64 + 1));
             if let Some(found) = batch.find(delta, read.digest, fetched.has_append_time) {
                 read.digest = sent.whole;
-                self.later_attempts.extend((found.content != sent.content).then_some((value, *found)));
+                self.later_attempts.extend((found.payload.content != sent.payload.content).then_some((value, *found)));
             }
         }
         Some(())

@@ -7,11 +7,11 @@
 //! - **Reads** get their values at the end, because a record can be read before its producer learns its offset.
 
 mod admin;
+mod contents;
 mod fetch;
 mod finish;
 mod groups;
 mod members;
-mod mentions;
 mod produce;
 mod so_far;
 mod transactions;
@@ -85,6 +85,8 @@ pub enum News {
 pub struct Payload {
     /// The [`key_id`] of its value.
     pub value: Option<u64>,
+    /// A digest of its key, its value and its headers. A topic can replace the timestamp.
+    pub(crate) content: u64,
     pub timestamp: i64,
     /// The instance of the application that has sent it. `None` for our own clients.
     pub instance: Option<usize>,
@@ -109,7 +111,7 @@ pub struct Details {
     pub(crate) replaced: BTreeMap<String, u64>,
     pub(crate) shadowed: Vec<Shadowed>,
     pub(crate) texts: Texts,
-    pub(crate) mentions: mentions::Mentions,
+    pub(crate) contents: contents::Contents,
 }
 
 /// Who a session belongs to.
@@ -159,7 +161,7 @@ impl Attempts {
 pub struct Wire {
     /// `None` unless a report has to show what records contain.
     pub texts: Option<Texts>,
-    mentions: mentions::Mentions,
+    contents: contents::Contents,
     partition_lists: checker::PartitionLists,
     ops: Vec<Op>,
     sessions: LeanMap<Owner, SessionId>,
@@ -294,7 +296,8 @@ impl Wire {
 
     /// The memory that the history takes, roughly.
     pub fn bytes(&self) -> u64 {
-        (self.ops.len() * size_of::<Op>() + self.reads.records * size_of::<checker::Read>()) as u64
+        (self.ops.len() * size_of::<Op>() + self.reads.records * size_of::<checker::Read>() + self.contents.bytes)
+            as u64
     }
 
     fn announce(&mut self, news: impl FnOnce(&Wire) -> News) {

@@ -54,8 +54,6 @@ pub(super) struct Sends {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Digests {
     pub(super) whole: u64,
-    /// Without the timestamp, which a topic can replace.
-    pub(super) content: u64,
     pub(super) key: Option<u64>,
     pub(super) payload: Payload,
 }
@@ -64,10 +62,14 @@ impl Digests {
     pub(super) fn of(record: &Record) -> Self {
         let headers = record.headers.iter().map(|header| (&header.key[..], header.value.as_deref()));
         let content = digest(record.key.as_deref(), record.value.as_deref(), 0, headers);
-        let payload =
-            Payload { value: record.value.as_deref().map(key_id), timestamp: record.timestamp, instance: None };
+        let payload = Payload {
+            value: record.value.as_deref().map(key_id),
+            content,
+            timestamp: record.timestamp,
+            instance: None,
+        };
         let key = record.key.as_deref().map(key_id);
-        Digests { whole: content ^ xxh3_64(&record.timestamp.to_le_bytes()), content, key, payload }
+        Digests { whole: content ^ xxh3_64(&record.timestamp.to_le_bytes()), key, payload }
     }
 }
 
@@ -75,7 +77,7 @@ impl Batch {
     /// The acknowledged records that were taken for retries, although they had another content.
     pub(super) fn replaced_records(&self) -> u64 {
         let others = |variant: &Vec<Digests>| {
-            variant.iter().zip(&self.records).filter(|(a, b)| a.content != b.content).count() as u64
+            variant.iter().zip(&self.records).filter(|(a, b)| a.payload.content != b.payload.content).count() as u64
         };
         self.variants.iter().map(others).filter(|count| *count > 0).take(self.acknowledged_again).sum()
     }
@@ -97,7 +99,7 @@ impl Batch {
 
     /// The one of those with this digest.
     pub(super) fn find(&self, delta: usize, digest: u64, has_append_time: bool) -> Option<&Digests> {
-        self.at(delta).find(|record| digest == if has_append_time { record.content } else { record.whole })
+        self.at(delta).find(|record| digest == if has_append_time { record.payload.content } else { record.whole })
     }
 
     fn keys(&self) -> Vec<Option<u64>> {
@@ -198,7 +200,9 @@ impl Wire {
     ) -> Option<usize> {
         let records: Vec<Record> = batch.records(MAX_BATCH_BYTES).ok()?.collect::<Result<_, _>>().ok()?;
         let digests: Vec<Digests> = records.iter().map(Digests::of).collect();
-        self.mentions.add(&records);
+        if origin.instance.is_some() {
+            self.contents.add(&records, &digests);
+        }
         if let Some(texts) = self.texts.as_mut().filter(|texts| texts.len() < MAX_TEXTS) {
             let parts = records.iter().flat_map(|record| record.key.iter().chain(&record.value));
             texts.extend(parts.map(|bytes| (key_id(bytes), beginning(bytes))));

@@ -126,7 +126,7 @@ async fn watch(world: World, program: Program, files: JobFiles) -> (Record, bool
 
     let record = std::mem::take(&mut *recorder.record());
     world.crash(host);
-    (record, is_busy, sim_guest::written_files(read_disk(&world, host)).into_iter().map(|(path, ..)| path).collect())
+    (record, is_busy, sim_guest::written_files(read_disk(&world, host)).into_iter().map(|file| file.path).collect())
 }
 
 /// The calls of programs other than the shell's utilities, each as its name and its arguments. `topics` exist already.

@@ -9,12 +9,13 @@ use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
-const WRITES: [&[u8]; 3] = [b"POST /", b"PUT /", b"PATCH /"];
-const OTHERS: [&[u8]; 2] = [b"GET /", b"DELETE /"];
-/// Identifiers after this many bytes of a request are not seen.
+const WRITES: [&[u8]; 4] = [b"POST /", b"PUT /", b"PATCH /", b"DELETE /"];
+const OTHERS: [&[u8]; 3] = [b"GET /", b"HEAD /", b"OPTIONS /"];
+/// Only this many bytes of a request are kept.
 const MAX_REQUEST_BYTES: usize = 4 << 20;
 
-pub(super) fn is_request(message: &[u8]) -> bool {
+/// Whether these are the first bytes of a request.
+pub fn is_request(message: &[u8]) -> bool {
     WRITES.iter().chain(&OTHERS).any(|start| message.starts_with(start))
 }
 
@@ -57,10 +58,12 @@ struct Responses {
 
 impl Responses {
     fn note(&self, written: &VecDeque<Bytes>) {
-        let start = Vec::from_iter(written.iter().flatten().copied().take("HTTP/1.1 2".len()));
-        let Some([_, b' ', class @ b'2'..=b'5']) = start.strip_prefix(b"HTTP/1.") else { return };
+        let start = Vec::from_iter(written.iter().flatten().copied().take("HTTP/1.1 200".len()));
+        let Some([_, b' ', status @ ..]) = start.strip_prefix(b"HTTP/1.") else { return };
+        let Some(class @ b'2'..=b'5') = status.first() else { return };
         let request = std::mem::take(&mut *self.received.lock());
-        if *class == b'2' && WRITES.iter().any(|start| request.starts_with(start)) {
+        // A server answers 409 to a request that it already has, and whose response may have been lost.
+        if (*class == b'2' || status == b"409") && WRITES.iter().any(|start| request.starts_with(start)) {
             self.owner.accepted_http_write(&request);
         }
     }

@@ -5,6 +5,8 @@
 mod broken;
 mod http;
 
+pub use http::is_request as is_http_request;
+
 use super::owner::Owner;
 use crate::log::SharedLog;
 use broken::Breaker;
@@ -26,6 +28,10 @@ const TURN_OF_STEPS: Duration = Duration::from_micros(200);
 const POLL: Duration = Duration::from_millis(10);
 /// The seconds that Linux waits for an answer to each SYN, before `connect` fails.
 const SYN_TIMEOUTS: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
+
+/// The most bytes that are kept of a client's first messages, and the most connections to one port for which they are.
+const OPENING_BYTES: usize = 4096;
+const MAX_OPENINGS: usize = 16;
 
 /// One direction of a connection.
 pub(crate) struct Way {
@@ -63,6 +69,9 @@ struct Tap {
     /// Whether the connection carries HTTP requests. `None` before its first message.
     is_http: Option<bool>,
     received: http::Received,
+    /// The server's port, and the index of this connection among its [`crate::log::ProcessLog::openings`].
+    port: u16,
+    opening: Option<usize>,
 }
 
 impl Way {
@@ -104,7 +113,19 @@ impl Way {
         }
         let inner = Some(connection.reader);
         let message = BytesMut::new();
-        let tap = Tap { way: self, inner, breaker, message, number: None, wait: None, is_http: None, received };
+        let port = connection.local.port();
+        let tap = Tap {
+            way: self,
+            inner,
+            breaker,
+            message,
+            number: None,
+            wait: None,
+            is_http: None,
+            received,
+            port,
+            opening: None,
+        };
         Connection { reader: ReadHalf(Box::new(tap)), writer, ..connection }
     }
 
@@ -170,7 +191,24 @@ impl Tap {
         self.wait = Some(self.way.env.timer(self.way.env.mono() + time));
     }
 
+    /// Keeps the first bytes that the server receives.
+    fn add_to_opening(&mut self, count: usize) {
+        self.way.log.with(|log| {
+            let all = log.openings.entry((self.way.ends.1, self.port)).or_default();
+            let index = *self.opening.get_or_insert(all.len());
+            if index == all.len() && index < MAX_OPENINGS {
+                all.push(Vec::new());
+            }
+            if let Some(opening) = all.get_mut(index) {
+                opening.extend_from_slice(&self.message[..count.min(OPENING_BYTES - opening.len())]);
+            }
+        });
+    }
+
     fn deliver(&mut self, count: usize, into: &mut BytesMut) -> Poll<io::Result<usize>> {
+        if !self.way.is_answer {
+            self.add_to_opening(count);
+        }
         if self.is_http == Some(true) {
             self.received.add(&self.message[..count]);
         }

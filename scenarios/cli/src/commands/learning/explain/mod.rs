@@ -37,9 +37,9 @@ pub(crate) fn explain(mut args: ExplainArgs, common: &Common) -> Result<Outcome>
     if args.fixes.cures {
         return test_fixes(&folder_of(args.what.as_ref()), &args.fixes, common).map(Outcome::Verdict);
     }
-    let RetypedArgs { programs, command, .. } = &args.fixes.retyped;
-    if programs.file().is_some() || programs.check.line.is_some() {
-        return Err(Error::usage("only `explain --cures` takes --system, --compose and --check"));
+    let RetypedArgs { programs, command, input, .. } = &args.fixes.retyped;
+    if programs.file().is_some() || programs.check.line.is_some() || input.is_some() {
+        return Err(Error::usage("only `explain --cures` takes --input, --system, --compose and --check"));
     }
 
     // Without `--cures`, the words after `--` are the ordinary arguments. A topic's name can begin with a dash.

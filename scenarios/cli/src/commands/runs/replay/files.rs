@@ -21,7 +21,7 @@ pub(super) fn new_folder(path: &Path) -> io::Result<()> {
 /// Returns the number of files. A link becomes a text with its target, so that nothing in `root` leads out of it.
 pub(super) fn copy(world: &World, host: HostId, root: &Path) -> io::Result<u64> {
     let (mut count, folders) = (0, |path: &Path| DirBuilder::new().mode(0o700).recursive(true).create(path));
-    for (path, kind, bytes) in
+    for sim_guest::WrittenFile { path, kind, content: bytes, .. } in
         sim_guest::written_files(scenarios_system::processes::environment::read_disk(world, host))
     {
         let mut to = root.join(world.name(host));

@@ -55,6 +55,7 @@ pub(crate) fn replay(args: &ReplayArgs, common: &Common) -> Result<Requirements>
         )));
     }
     let folder = Folder { path: &path, bundle: bundle.as_ref() };
+    crate::inputs::input_kind::learn_secrets(args.retyped.input.as_deref())?;
     let mut recorded = Recorded::load(folder)?;
     let lacks_secrets = !folder.missing_secrets()?.is_empty();
     if until.is_some() && recorded.has_guests() {

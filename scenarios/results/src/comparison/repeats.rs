@@ -1,0 +1,294 @@
+//! Tries to explain the differences of a run, by repeating it without faults.
+
+use super::baseline::{Baseline, Rules, rows_in};
+use super::difference::{Difference, Differences, What};
+use super::numbering::Rows;
+use super::rule::{Rule, inputs_in};
+use super::schedules::{self, Evidence, Schedule};
+use super::variation::{Experiment, Pace, Variation};
+use crate::outcome::{Attempt, Outcome};
+use crate::state::{Destination, Kind};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// What a comparison has found.
+pub(crate) struct Findings {
+    pub(crate) differences: Differences,
+    /// For each compared destination, the inputs whose identifiers it has.
+    pub(crate) arrivals: BTreeMap<Destination, BTreeSet<usize>>,
+    /// The inputs that lack results, by the topic in which they rest instead.
+    pub(crate) diverted: BTreeMap<Destination, BTreeSet<usize>>,
+    /// The rules as the comparison has applied them.
+    pub(crate) rules: Rules,
+    /// Why the differences may have an explanation that was not tried.
+    pub(crate) doubt: Option<String>,
+    /// A run without faults has refused the last request too.
+    pub(crate) excuses_last_request: bool,
+}
+
+/// One run that is judged.
+struct Case<'a> {
+    baseline: &'a Baseline,
+    run: &'a Outcome,
+    accepted: BTreeSet<usize>,
+    rows: Rows,
+    diverted: BTreeMap<Destination, BTreeSet<usize>>,
+    experiment: Experiment<'a>,
+}
+
+/// The result of the repeats with one set of inputs.
+struct Trial {
+    differences: Differences,
+    rules: Rules,
+}
+
+fn weight(differences: &[Difference]) -> (usize, usize) {
+    (differences.iter().filter(|difference| difference.is_certain).count(), differences.len())
+}
+
+/// Keeps the lesser differences of each destination. Two consumers can get the same records in different orders.
+fn keep_least(best: &mut Differences, mut other: Differences) {
+    best.retain(|destination, own| {
+        let Some(other) = other.remove(destination) else { return false };
+        if weight(&other) < weight(own) {
+            *own = other;
+        }
+        true
+    });
+}
+
+impl Baseline {
+    pub(crate) fn findings(&self, run: &Outcome, experiment: Experiment<'_>) -> Findings {
+        let accepted = self.inputs.accepted(run);
+        let rows = self.rows_of(run, &accepted);
+        let rules = self.rules_for(run, &rows);
+        let first = self.first_rows(&accepted);
+        let direct = self.compare(&rules, &first, &rows);
+        let diverted = self.diverted(run, [&first, &rows], &direct);
+        let arrivals =
+            rules.keys().map(|destination| (destination.clone(), inputs_in(rows_in(&rows, destination)))).collect();
+
+        let case = Case { baseline: self, run, accepted, rows, diverted, experiment };
+        let mut trial = Trial { differences: case.without_diverted(direct), rules };
+        let has_new_inputs = !case.accepted.is_subset(&self.inputs.accepted(&self.runs[0]));
+        let mut doubt = None;
+        if (has_new_inputs || !trial.differences.is_empty()) && !self.settings.is_real_time {
+            if self.inputs.are_requests {
+                (trial, doubt) = case.explain_by_requests(trial);
+            } else if let Ok(repeated) =
+                case.repeat(&trial.rules, Some(trial.differences.clone()), &|ranks| schedules::of_records(run, ranks))
+            {
+                trial = repeated;
+            }
+        }
+        let Trial { differences, rules } = trial;
+        let excuses_last_request = case.excuses_last_request();
+        Findings { differences, arrivals, diverted: case.diverted, rules, doubt, excuses_last_request }
+    }
+
+    /// An input is diverted if a result of it is missing, and it rests in a topic that it does not reach without faults.
+    fn diverted(
+        &self,
+        run: &Outcome,
+        [wanted, found]: [&Rows; 2],
+        differences: &Differences,
+    ) -> BTreeMap<Destination, BTreeSet<usize>> {
+        let lacking = Vec::from_iter(
+            differences
+                .values()
+                .flatten()
+                .filter(|difference| matches!(difference.what, What::Missing | What::Changed(_))),
+        );
+        let has_unknown_inputs = lacking.iter().any(|difference| difference.row.inputs().next().is_none());
+        let lacking = inputs_in(lacking.into_iter().map(|difference| &difference.row));
+
+        let rests = |topic: &&Destination| {
+            topic.kind == Kind::Topic
+                && !run.consumed_topics.contains(&topic.name)
+                && !self.alternatives.contains(topic)
+                && self.rules.get(topic).is_none_or(|rule| rule.has_same_inputs)
+        };
+        let of_topic = |topic: &Destination| {
+            let mut inputs = &inputs_in(rows_in(found, topic)) - &inputs_in(rows_in(wanted, topic));
+            inputs.retain(|input| has_unknown_inputs || lacking.contains(input));
+            (!inputs.is_empty()).then(|| (topic.clone(), inputs))
+        };
+        found.keys().filter(rests).filter_map(of_topic).collect()
+    }
+}
+
+impl Case<'_> {
+    fn is_diverted(&self, input: usize) -> bool {
+        self.diverted.values().any(|inputs| inputs.contains(&input))
+    }
+
+    fn without_diverted(&self, mut all: Differences) -> Differences {
+        all.retain(|_, differences| {
+            differences.retain(|Difference { what, row, .. }| {
+                let mut inputs = row.inputs().peekable();
+                *what == What::Repeated || inputs.peek().is_none() || !inputs.all(|input| self.is_diverted(input))
+            });
+            !differences.is_empty()
+        });
+        all
+    }
+
+    /// The last request can depend on an earlier one that a fault has refused.
+    fn excuses_last_request(&self) -> bool {
+        let Some(last) = self.run.attempts.last().filter(|last| last.is_after_faults && last.is_unavailable()) else {
+            return false;
+        };
+        let attempts = Vec::from_iter(self.run.attempts.iter().filter(|attempt| attempt.is_accepted()).chain([last]));
+        let run = self.run_with(&schedules::of_requests(&attempts, &BTreeMap::new()));
+        run.is_ok_and(|run| run.last_attempt(last.input).is_some_and(Attempt::is_unavailable))
+    }
+
+    fn run_with(&self, schedule: &Schedule) -> Result<Arc<Outcome>, String> {
+        let baseline = self.baseline;
+        let inputs = schedule.iter().map(|(input, _)| *input);
+        let has_own_times = baseline.settings.is_same_result || baseline.runs[0].has_ended_itself;
+        let pace = if has_own_times { Pace::Only(inputs.collect()) } else { Pace::Schedule(schedule.clone()) };
+        (self.experiment)(&Variation { seed: 2, read_at: self.run.read_at, ..Variation::of(pace) })
+    }
+
+    /// The rows of a run without faults on this schedule.
+    fn rows_with(&self, schedule: &Schedule) -> Result<Rows, String> {
+        let (baseline, run) = (self.baseline, self.run_with(schedule)?);
+        let rows = baseline.rows_of(&run, &self.accepted);
+
+        // A bug that needs only this timing must not become the reference.
+        let has_all_inputs =
+            BTreeSet::from_iter(schedule.iter().map(|(input, _)| input)).len() == baseline.inputs.rows.len();
+        let first = baseline.first_rows(&self.accepted);
+        let lacks_inputs = |(destination, rule): (&Destination, &Rule)| {
+            let [wanted, found] = [&*first, &rows].map(|rows| inputs_in(rows_in(rows, destination)));
+            rule.has_same_inputs && found.is_subset(&wanted) && found != wanted
+        };
+        if has_all_inputs
+            && baseline.inputs.accepted(&run) == baseline.inputs.accepted(&baseline.runs[0])
+            && baseline.rules.iter().any(lacks_inputs)
+        {
+            return Err("that run lacks results too".to_owned());
+        }
+        Ok(rows)
+    }
+
+    /// Repeats the run with one set of inputs, in up to two orders. `direct` has the differences from the first run of
+    /// the baseline, if that run has the same inputs.
+    fn repeat(
+        &self,
+        rules: &Rules,
+        direct: Option<Differences>,
+        order: &dyn Fn(&BTreeMap<usize, usize>) -> Schedule,
+    ) -> Result<Trial, String> {
+        let baseline = self.baseline;
+        let compare = |rules: &Rules, wanted: &Rows| self.without_diverted(baseline.compare(rules, wanted, &self.rows));
+        let schedule = order(&BTreeMap::new());
+        let rows = self.rows_with(&schedule)?;
+        let mut differences = compare(rules, &rows);
+        let mut runs = vec![rows];
+        if let Some(direct) = direct {
+            keep_least(&mut differences, direct);
+            runs.extend(baseline.rows.iter().cloned());
+        }
+
+        // The rows themselves show the order in which the application has written them.
+        let all_ranks = differences
+            .keys()
+            .chain(rules.keys())
+            .map(|destination| schedules::ranks(&rows_in(&self.rows, destination)));
+        let other = all_ranks.filter(|ranks| ranks.len() > 1).max_by_key(BTreeMap::len).map(|ranks| order(&ranks));
+        let inputs = |schedule: &Schedule| Vec::from_iter(schedule.iter().map(|(input, _)| *input));
+        if let Some(other) = other.filter(|other| !differences.is_empty() && inputs(other) != inputs(&schedule))
+            && let Ok(rows) = self.rows_with(&other)
+        {
+            keep_least(&mut differences, compare(rules, &rows));
+            runs.push(rows);
+        }
+        // A total lacks the inputs that were diverted.
+        if !differences.is_empty()
+            && !self.diverted.is_empty()
+            && let Ok(rows) =
+                self.rows_with(&schedule.iter().copied().filter(|(input, _)| !self.is_diverted(*input)).collect())
+        {
+            keep_least(&mut differences, compare(rules, &rows));
+        }
+
+        // More runs can show that more fields are volatile.
+        let mut rules = rules.clone();
+        let mut varying = BTreeSet::new();
+        for (destination, rule) in
+            rules.iter_mut().filter(|(destination, _)| runs.len() > 1 && differences.contains_key(destination))
+        {
+            let mut widened = rule.clone();
+            if widened.widen(&baseline.learn_rule(destination, &Vec::from_iter(&runs))) {
+                *rule = widened;
+            } else {
+                varying.insert(destination.clone());
+            }
+        }
+        keep_least(&mut differences, compare(&rules, &runs[0]));
+        for (_, differences) in differences.iter_mut().filter(|(destination, _)| varying.contains(destination)) {
+            differences
+                .iter_mut()
+                .for_each(|difference| difference.is_certain &= difference.row.inputs().next().is_some());
+        }
+        Ok(Trial { differences, rules })
+    }
+
+    /// Tries each set of requests that may have taken effect. Also returns why the search is incomplete, if it is.
+    fn explain_by_requests(&self, direct: Trial) -> (Trial, Option<String>) {
+        let baseline = self.baseline;
+        let evidence = Evidence {
+            inputs: &baseline.inputs,
+            without_faults: &baseline.runs[0],
+            traceable: &baseline.inputs_in(&baseline.first_rows(&BTreeSet::new()))
+                - &baseline.inputs_in(&baseline.idle),
+            found: baseline.inputs_in(&self.rows),
+        };
+        let (sets, is_complete) = evidence.sets(self.run);
+        let mut doubt = (!is_complete)
+            .then(|| "too many requests without an identifier may have had an effect; add {id} to them".to_owned());
+
+        let mut trials = Vec::<Trial>::new();
+        for set in sets {
+            let is_whole =
+                set.len() == baseline.inputs.rows.len() && self.accepted == baseline.inputs.accepted(&baseline.runs[0]);
+            match self.repeat(&direct.rules, is_whole.then(|| direct.differences.clone()), &|ranks| {
+                schedules::of_requests(&set, ranks)
+            }) {
+                Ok(trial) if trial.differences.is_empty() => return (trial, None),
+                Ok(trial) => trials.push(trial),
+                Err(_) if is_whole => {
+                    trials.push(Trial { differences: direct.differences.clone(), rules: direct.rules.clone() })
+                }
+                Err(why) => doubt = Some(format!("the requests that took effect could not be repeated: {why}")),
+            }
+        }
+
+        // If each destination agrees with some set, but no set with all destinations, a request has only some of its effects.
+        let agrees_once =
+            |destination: &Destination| trials.iter().any(|trial| !trial.differences.contains_key(destination));
+        let is_partial = direct.rules.keys().all(agrees_once);
+        let total = |trial: &Trial| {
+            trial
+                .differences
+                .values()
+                .map(|differences| weight(differences))
+                .fold((0, 0), |sum, own| (sum.0 + own.0, sum.1 + own.1))
+        };
+        let Some(mut best) = trials.into_iter().min_by_key(total) else { return (direct, doubt) };
+        for difference in best.differences.values_mut().flatten() {
+            difference.is_certain |= is_partial && matches!(difference.what, What::Added | What::Repeated);
+        }
+
+        // No further request can bring back the results of an accepted one.
+        let is_loss = |difference: &Difference| {
+            difference.is_certain
+                && difference.what == What::Missing
+                && difference.row.inputs().any(|input| self.accepted.contains(&input))
+        };
+        let doubt = doubt.filter(|_doubt| !best.differences.values().flatten().any(is_loss));
+        (best, doubt)
+    }
+}

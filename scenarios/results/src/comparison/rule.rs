@@ -1,0 +1,237 @@
+//! What must be equal in one destination.
+
+use super::difference::{Difference, What};
+use super::settings::{Guarantee, Inputs, Settings};
+use super::view::{View, are_equal};
+use crate::state::{Destination, Field, Kind, Row};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Clone, Debug)]
+pub(crate) struct Rule {
+    kind: Kind,
+    /// Of all rows, or with `--expect same-result` of those without a key.
+    pub(crate) all: View,
+    /// Of the last row of each key, if runs agree on the keys.
+    pub(crate) last: Option<View>,
+    /// All runs have the identifiers of the same inputs here.
+    pub(crate) has_same_inputs: bool,
+    /// All runs have the rows of each key in the same order.
+    has_order: bool,
+    /// The fields that only number the rows.
+    numbers: BTreeSet<Field>,
+    skips_keyed_rows: bool,
+    /// Why equal rows would prove nothing.
+    pub(crate) doubt: Option<&'static str>,
+}
+
+pub(super) fn inputs_in<'a>(rows: impl IntoIterator<Item = &'a Row>) -> BTreeSet<usize> {
+    rows.into_iter().flat_map(Row::inputs).collect()
+}
+
+fn key_of(row: &Row) -> Option<&[u8]> {
+    row.fields.get(&Field::Key).map(|key| &key[..])
+}
+
+/// The last row of each key that does not end with a tombstone. `has_keyless`: the rows without a key share one.
+fn last_rows<'a>(rows: &[&'a Row], kind: Kind, has_keyless: bool) -> Vec<&'a Row> {
+    let rows = rows.iter().map(|row| (key_of(row), *row)).filter(|(key, _)| key.is_some() || has_keyless);
+    let has_value = |row: &&Row| kind != Kind::Topic || row.fields.keys().any(|field| field.is_in("value"));
+    BTreeMap::from_iter(rows).into_values().filter(has_value).collect()
+}
+
+impl Rule {
+    pub(super) fn learn(
+        destination: &Destination,
+        runs: &[Vec<&Row>],
+        numbers: BTreeSet<Field>,
+        (settings, inputs): (&Settings, &Inputs),
+    ) -> Self {
+        let (kind, waived) = (destination.kind, settings.waived_fields(destination));
+        let is_ignored = |field: &Field| numbers.contains(field) || waived.iter().any(|name| field.is_in(name));
+        let skips_keyed_rows = settings.is_same_result && kind == Kind::Topic;
+        let selected = Vec::from_iter(runs.iter().map(|rows| Rule::select(rows, skips_keyed_rows)));
+        let all = View::learn(&selected, &is_ignored);
+
+        // If the number of rows varies, those without a key can be snapshots of a total.
+        let last_rows = Vec::from_iter(runs.iter().map(|rows| last_rows(rows, kind, !all.has_counts)));
+        let last = View::learn(&last_rows, &is_ignored);
+        let has_last = kind.is_append_only()
+            && last.has_counts
+            && !last_rows[0].is_empty()
+            && !last.volatile.contains(&Field::Key);
+
+        let mentions = Vec::from_iter(selected.iter().map(|rows| inputs_in(rows.iter().copied())));
+        let has_same_inputs = !mentions[0].is_empty() && are_equal(mentions.iter());
+        let last = has_last.then_some(last);
+        let mut rule = Rule {
+            kind,
+            all,
+            last,
+            has_same_inputs,
+            has_order: false,
+            numbers: numbers.clone(),
+            skips_keyed_rows,
+            doubt: None,
+        };
+        rule.has_order = kind.is_append_only()
+            && rule.all.has_counts
+            && are_equal(selected.iter().map(|rows| rule.histories(rows, inputs)));
+
+        let has_last_values =
+            rule.last.as_ref().is_some_and(|last| last.stable.iter().any(|field| *field != Field::Key));
+        let has_distinct_rows = 2 * rule.all.content(&selected[0]).len() > selected[0].len().max(2);
+        let is_opaque = |view: &View, row: &Row| {
+            row.inputs().next().is_none()
+                && row.binary_fields().any(|field| view.volatile.contains(field) && !is_ignored(field))
+        };
+        let (view, rows) = rule.last.as_ref().map_or((&rule.all, &runs[0]), |last| (last, &last_rows[0]));
+        let has_all = |inputs_here: &BTreeSet<usize>| inputs_here.len() == inputs.rows.len();
+        rule.doubt = match () {
+            () if !has_same_inputs && mentions.iter().any(has_all) => {
+                Some("only one of two runs without faults has each input there")
+            }
+            () if rows.iter().any(|row| is_opaque(view, row)) => {
+                Some("its data is binary, and differs between runs without faults")
+            }
+            () if selected[0].len() < runs[0].len() && !has_last_values => {
+                Some("two runs without faults already differ there")
+            }
+            () if rule.all.has_counts || has_same_inputs || has_last_values || has_distinct_rows => None,
+            () => Some("two runs without faults already differ there"),
+        };
+        rule
+    }
+
+    fn select<'a>(rows: &[&'a Row], skips_keyed_rows: bool) -> Vec<&'a Row> {
+        rows.iter().copied().filter(|row| !skips_keyed_rows || key_of(row).is_none()).collect()
+    }
+
+    /// Whether the rows cannot be told from these, as far as the rule goes.
+    pub(super) fn sees_no_change(&self, first: &[&Row], second: &[&Row]) -> bool {
+        let last_content = |view: &View, rows| view.content(&last_rows(rows, self.kind, !self.all.has_counts));
+        self.all.content(first) == self.all.content(second)
+            && self.last.as_ref().is_none_or(|view| last_content(view, first) == last_content(view, second))
+    }
+
+    pub(super) fn ignore(&mut self, fields: &BTreeSet<Field>) {
+        [&mut self.all].into_iter().chain(&mut self.last).for_each(|view| view.ignore(fields));
+    }
+
+    /// Also leaves out what another rule does, which was learned from more runs. Returns false if that leaves out more
+    /// than single fields.
+    pub(super) fn widen(&mut self, other: &Rule) -> bool {
+        self.all.ignore(&other.all.volatile);
+        self.last.iter_mut().zip(&other.last).for_each(|(own, other)| own.ignore(&other.volatile));
+        self.has_order &= other.has_order;
+        other.doubt.is_none()
+            && other.all.has_counts >= self.all.has_counts
+            && other.last.is_some() >= self.last.is_some()
+    }
+
+    /// The digests of the rows of each key, in their order. Outside of topics, a row without a key has that of its input.
+    fn histories<'a>(&self, rows: &[&'a Row], inputs: &'a Inputs) -> BTreeMap<&'a [u8], Vec<u128>> {
+        let mut histories = BTreeMap::<_, Vec<_>>::new();
+        for row in rows {
+            if let Some(subject) = self.subject(row, inputs) {
+                histories.entry(subject).or_default().push(self.all.digest(row));
+            }
+        }
+        histories
+    }
+
+    fn subject<'a>(&self, row: &'a Row, inputs: &'a Inputs) -> Option<&'a [u8]> {
+        let own = key_of(row).filter(|_key| self.all.compares(&Field::Key));
+        own.or_else(|| inputs.key(row.inputs().next().filter(|_input| self.kind != Kind::Topic)?))
+    }
+
+    /// The keys whose wanted rows are all there, but in another order. Repeats between them do not matter.
+    fn reordered(&self, wanted: &[&Row], found: &[&Row], inputs: &Inputs) -> Vec<Difference> {
+        let found = self.histories(found, inputs);
+        let mut subjects = BTreeSet::new();
+        for (subject, history) in self.histories(wanted, inputs) {
+            let all = found.get(subject).map_or(&[][..], Vec::as_slice);
+            let (present, mut rest) = (BTreeSet::from_iter(all), all.iter());
+            if history.iter().all(|digest| present.contains(digest))
+                && !history.iter().all(|digest| rest.any(|other| other == digest))
+            {
+                subjects.insert(subject);
+            }
+        }
+        let difference = |row: &&Row| {
+            let subject = subjects.take(self.subject(row, inputs)?)?;
+            let mut of_key = Row::default();
+            of_key.set_key(subject);
+            // Without a key of its own, nothing says that the order of a row matters.
+            Some(Difference { what: What::Reordered, row: of_key, is_certain: key_of(row).is_some() })
+        };
+        wanted.iter().filter_map(difference).collect()
+    }
+
+    /// `idle` has the rows of a run without input, which may come any number of times.
+    pub(super) fn compare(
+        &self,
+        [wanted, found, idle]: [&[&Row]; 3],
+        guarantee: Option<Guarantee>,
+        inputs: &Inputs,
+    ) -> Vec<Difference> {
+        let [all_wanted, all_found] = [wanted, found].map(|rows| Rule::select(rows, self.skips_keyed_rows));
+        let mut differences = self.all.compare(&all_wanted, &all_found, &self.numbers);
+
+        let is_exact = guarantee == Some(Guarantee::ExactlyOnce);
+        let may_repeat = guarantee.map_or(self.kind.is_append_only(), |guarantee| guarantee == Guarantee::AtLeastOnce);
+        let idle = BTreeSet::from_iter(idle.iter().map(|row| self.all.digest(row)));
+        let keys = BTreeSet::from_iter(wanted.iter().filter_map(|row| key_of(row)));
+        let mut copies = BTreeMap::<u128, usize>::new();
+        if self.kind == Kind::Topic && self.numbers.is_empty() && !differences.is_empty() {
+            all_wanted.iter().for_each(|row| *copies.entry(self.all.digest(row)).or_default() += 1);
+        }
+        differences.retain_mut(|Difference { what, row, is_certain }| match what {
+            What::Repeated | What::Added if idle.contains(&self.all.digest(row)) => false,
+            // Among equal records, a repeat can take the place of a lost one.
+            What::Repeated if may_repeat => {
+                *is_certain = false;
+                row.inputs().next().is_none() && copies.get(&self.all.digest(row)).is_some_and(|count| *count > 1)
+            }
+            What::Added if is_exact && self.all.has_counts => {
+                *is_certain = true;
+                true
+            }
+            // A later row replaces it.
+            What::Added => {
+                self.last.is_none()
+                    || !key_of(row).is_none_or(|key| keys.contains(key))
+                    || key_of(row).is_none() && self.all.has_counts
+            }
+            What::Missing | What::Changed(_) | What::Repeated | What::Reordered => true,
+        });
+
+        if self.has_same_inputs {
+            let lacking = differences
+                .iter()
+                .filter(|difference| difference.what == What::Missing)
+                .map(|difference| &difference.row);
+            let known = inputs_in(all_found.iter().copied().chain(lacking));
+            differences.extend(
+                inputs_in(all_wanted.iter().copied()).difference(&known).map(|input| Difference::of_input(*input)),
+            );
+        }
+        if let Some(view) = &self.last {
+            let [wanted, found] = [wanted, found].map(|rows| last_rows(rows, self.kind, !self.all.has_counts));
+            let of_keys = view.compare(&wanted, &found, &BTreeSet::new());
+            // The comparison of all rows shows the same loss.
+            let has_losses = differences.iter().any(|difference| difference.what == What::Missing);
+            differences.extend(of_keys.into_iter().filter(|difference| !has_losses || difference.what == What::Added));
+        }
+        if self.has_order {
+            differences.extend(self.reordered(&all_wanted, &all_found, inputs));
+        }
+
+        // The bytes of a binary file can depend on the history of its content.
+        let is_binary_file = self.kind == Kind::File && wanted.iter().any(|row| row.binary_fields().next().is_some());
+        for difference in &mut differences {
+            difference.is_certain &=
+                self.kind != Kind::ExpiringKey && (!is_binary_file || difference.what == What::Missing);
+        }
+        differences
+    }
+}

@@ -1,0 +1,148 @@
+//! The fields of some rows on which runs without faults agree.
+
+use crate::state::{Field, Row};
+use std::collections::{BTreeMap, BTreeSet};
+use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_seed};
+
+/// This many fields are tried as the one that identifies a row.
+const MAX_STARTS: usize = 3;
+
+#[derive(Clone, Debug)]
+pub(crate) struct View {
+    pub(crate) stable: BTreeSet<Field>,
+    pub(crate) volatile: BTreeSet<Field>,
+    /// All runs have the same names of fields, so a new name is a difference.
+    has_fixed_names: bool,
+    /// All runs have the same number of rows. Otherwise they agree only on the set of distinct rows.
+    pub(crate) has_counts: bool,
+}
+
+/// For each run, the index of each row that has a field, and the hash of that cell.
+type Column = Vec<Vec<(usize, u128)>>;
+
+fn hash(field: &Field, value: &[u8]) -> u128 {
+    let seed = match field {
+        Field::Inputs => 0,
+        Field::Key => 1,
+        Field::Named(name) => xxh3_64_with_seed(name.as_bytes(), 0),
+        Field::Word(name, index) => xxh3_64_with_seed(name.as_bytes(), *index as u64 + 1),
+    };
+    xxh3_128_with_seed(value, seed)
+}
+
+/// Equal for rows that agree on the selected fields.
+pub(super) fn digest(row: &Row, is_selected: impl Fn(&Field) -> bool) -> u128 {
+    row.fields.iter().filter(|(field, _)| is_selected(field)).fold(0, |sum, (field, value)| sum ^ hash(field, value))
+}
+
+fn sorted(digests: impl Iterator<Item = u128>, has_counts: bool) -> Vec<u128> {
+    let mut all = Vec::from_iter(digests);
+    all.sort_unstable();
+    if !has_counts {
+        all.dedup();
+    }
+    all
+}
+
+pub(super) fn are_equal<T: PartialEq>(mut all: impl Iterator<Item = T>) -> bool {
+    all.next().is_none_or(|first| all.all(|other| other == first))
+}
+
+/// The digests of each run's rows, over the fields that were added.
+struct Digests {
+    runs: Vec<Vec<u128>>,
+    has_counts: bool,
+}
+
+impl Digests {
+    /// A second call removes the field again.
+    fn toggle(&mut self, column: &Column) {
+        for (digests, cells) in self.runs.iter_mut().zip(column) {
+            cells.iter().for_each(|(row, hash)| digests[*row] ^= hash);
+        }
+    }
+
+    fn agree(&self) -> bool {
+        are_equal(self.runs.iter().map(|digests| sorted(digests.iter().copied(), self.has_counts)))
+    }
+}
+
+impl View {
+    /// `runs` has the rows of each run. The `ignored` fields count as volatile.
+    pub(super) fn learn(runs: &[Vec<&Row>], is_ignored: &dyn Fn(&Field) -> bool) -> Self {
+        let has_counts = are_equal(runs.iter().map(Vec::len));
+        let mut columns = BTreeMap::<&Field, Column>::new();
+        for (run, rows) in runs.iter().enumerate() {
+            for (index, row) in rows.iter().enumerate() {
+                for (field, value) in &row.fields {
+                    columns.entry(field).or_insert_with(|| vec![Vec::new(); runs.len()])[run]
+                        .push((index, hash(field, value)));
+                }
+            }
+        }
+
+        let values = |cells: &Vec<(usize, u128)>, has_counts| sorted(cells.iter().map(|(_, hash)| *hash), has_counts);
+        let has_same_values = |column: &Column| are_equal(column.iter().map(|cells| values(cells, has_counts)));
+        let mut candidates =
+            Vec::from_iter(columns.iter().filter(|(field, column)| !is_ignored(field) && has_same_values(column)));
+        let no_fields = || Digests { runs: runs.iter().map(|rows| vec![0; rows.len()]).collect(), has_counts };
+
+        let mut digests = no_fields();
+        candidates.iter().for_each(|(_, column)| digests.toggle(column));
+        let mut stable = BTreeSet::from_iter(candidates.iter().map(|(field, _)| (**field).clone()));
+        if !digests.agree() {
+            // A field can have the same values in other rows, as a position in the order of arrival does. The largest
+            // group of fields that stay together describes the rows.
+            candidates.sort_by_cached_key(|(field, column)| {
+                (**field != &Field::Inputs, std::cmp::Reverse(values(&column[0], false).len()))
+            });
+            let mut groups = Vec::<BTreeSet<Field>>::new();
+            while groups.len() < MAX_STARTS
+                && let Some(start) =
+                    candidates.iter().position(|(field, _)| groups.iter().all(|group| !group.contains(field)))
+            {
+                let (mut digests, mut group) = (no_fields(), BTreeSet::new());
+                for (field, column) in candidates.iter().cycle().skip(start).take(candidates.len()) {
+                    digests.toggle(column);
+                    if digests.agree() {
+                        group.insert((**field).clone());
+                    } else {
+                        digests.toggle(column);
+                    }
+                }
+                groups.push(group);
+            }
+            let rank =
+                |group: &BTreeSet<Field>| (group.contains(&Field::Inputs), group.contains(&Field::Key), group.len());
+            stable = groups.into_iter().rev().max_by_key(rank).unwrap_or_default();
+        }
+
+        let is_in_all_runs = |column: &Column| column.iter().all(|cells| !cells.is_empty());
+        View {
+            has_fixed_names: columns.iter().all(|(field, column)| field.name().is_none() || is_in_all_runs(column)),
+            volatile: columns.into_keys().filter(|field| !stable.contains(field)).cloned().collect(),
+            stable,
+            has_counts,
+        }
+    }
+
+    pub(super) fn compares(&self, field: &Field) -> bool {
+        self.stable.contains(field) || self.has_fixed_names && field.name().is_some() && !self.volatile.contains(field)
+    }
+
+    pub(super) fn ignore<'a>(&mut self, fields: impl IntoIterator<Item = &'a Field>) {
+        for field in fields {
+            self.stable.remove(field);
+            self.volatile.insert(field.clone());
+        }
+    }
+
+    pub(super) fn digest(&self, row: &Row) -> u128 {
+        digest(row, |field| self.compares(field))
+    }
+
+    /// The digests of the rows, in a form that does not depend on their order.
+    pub(super) fn content(&self, rows: &[&Row]) -> Vec<u128> {
+        sorted(rows.iter().map(|row| self.digest(row)), self.has_counts)
+    }
+}

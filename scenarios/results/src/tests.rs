@@ -1,0 +1,292 @@
+//! Each test has a model of an application: a function from the records that it has applied to its final state.
+
+use crate::{Baseline, Delivery, Destination, FinalState, Guarantee, Inputs, Kind, Outcome, Pace, Receipt, Row};
+use crate::{Settings, Variation, WrittenFile};
+use std::sync::Arc;
+use std::time::Duration;
+
+const COUNT: usize = 12;
+const PARTITIONS: usize = 3;
+
+/// `applied` has the indexes of the records in their order, and `time` differs between runs.
+type Model = fn(applied: &[usize], time: u64) -> FinalState;
+
+fn row(json: &str) -> Row {
+    let mut row = Row::default();
+    row.add("", json.as_bytes());
+    row
+}
+
+fn table(state: &mut FinalState, name: &str, rows: impl IntoIterator<Item = String>) {
+    state.add(Destination::new(Kind::Table, name, ""), rows.into_iter().map(|json| row(&json)));
+}
+
+fn record(state: &mut FinalState, topic: &str, key: Option<&str>, value: &str) {
+    state.add_record(topic, (key.map(str::as_bytes), Some(value.as_bytes())), []);
+}
+
+fn payment(input: usize) -> String {
+    format!(
+        r#"{{"payment": "payment-{input}", "account": "account-{}", "cents": {}}}"#,
+        input % PARTITIONS,
+        100 + 7 * input
+    )
+}
+
+fn distinct(applied: &[usize]) -> Vec<usize> {
+    applied.iter().enumerate().filter(|(at, input)| !applied[..*at].contains(input)).map(|(_, input)| *input).collect()
+}
+
+fn all() -> Vec<usize> {
+    (0..COUNT).collect()
+}
+
+fn all_but(lost: usize) -> Vec<usize> {
+    (0..COUNT).filter(|input| *input != lost).collect()
+}
+
+/// The record comes again before the next one of its partition.
+fn with_repeat(repeated: usize) -> Vec<usize> {
+    [&all()[..=repeated], &all()[repeated..]].concat()
+}
+
+fn outcome(state: FinalState, delivered: &[usize]) -> Outcome {
+    let mut outcome = Outcome { state, ..Outcome::default() };
+    for (rank, input) in delivered.iter().enumerate() {
+        let receipt = Receipt {
+            topic: "in".into(),
+            partition: (input % PARTITIONS) as i32,
+            offset: (input / PARTITIONS) as i64,
+            deliveries: Vec::new(),
+        };
+        let delivery = Delivery { at: Duration::from_secs(rank as u64), rank, is_first: true };
+        outcome.receipts.entry(*input).or_insert(receipt).deliveries.push(delivery);
+    }
+    outcome
+}
+
+fn experiment(model: Model) -> impl Fn(&Variation) -> Result<Arc<Outcome>, String> {
+    move |variation| {
+        let applied = match &variation.pace {
+            Pace::AsGiven | Pace::Other => all(),
+            Pace::Only(inputs) => inputs.clone(),
+            Pace::Schedule(schedule) => schedule.iter().map(|(input, _)| *input).collect(),
+        };
+        Ok(Arc::new(outcome(model(&applied, 1000 + variation.seed), &applied)))
+    }
+}
+
+fn learn(model: Model, settings: Settings) -> Result<Baseline, String> {
+    let inputs = Inputs::of_records(all().into_iter().map(|input| row(&payment(input))).collect());
+    Baseline::learn(inputs, settings, &experiment(model))
+}
+
+/// The evidence of the violations, and then the names of the requirements that prevent a pass.
+fn judge_state(model: Model, settings: Settings, run: &Outcome) -> Vec<String> {
+    let is_open = |name: &String| settings.waivers.iter().all(|waiver| waiver.to_string() != *name);
+    let judgement = learn(model, settings.clone()).unwrap().judge(run, &experiment(model), None);
+    let violations =
+        judgement.checks.iter().flat_map(|check| &check.violations).map(|violation| violation.evidence.join("\n"));
+    violations.chain(judgement.requirements.into_iter().map(|requirement| requirement.name).filter(is_open)).collect()
+}
+
+/// The application gets each record, and applies these.
+fn judge(model: Model, applied: &[usize]) -> Vec<String> {
+    let delivered = if applied.len() < COUNT { all() } else { applied.to_vec() };
+    judge_state(model, Settings::default(), &outcome(model(applied, 7), &delivered))
+}
+
+fn waiving(name: &str) -> Settings {
+    Settings { waivers: vec![name.parse().unwrap()], ..Settings::default() }
+}
+
+#[track_caller]
+fn assert_fails(found: &[String], phrase: &str) {
+    assert!(found.first().is_some_and(|evidence| evidence.contains(phrase)), "{found:?}");
+}
+
+const PASS: [String; 0] = [];
+
+fn ledger(applied: &[usize], time: u64) -> FinalState {
+    let mut state = FinalState::default();
+    table(
+        &mut state,
+        "payments",
+        distinct(applied).iter().map(|input| format!(r#"{{"id": "payment-{input}", "at": {time}}}"#)),
+    );
+    let accounts = (0..PARTITIONS).filter(|account| applied.iter().any(|input| input % PARTITIONS == *account));
+    let cents = |account| {
+        applied.iter().filter(|input| *input % PARTITIONS == account).map(|input| 100 + 7 * input).sum::<usize>()
+    };
+    table(
+        &mut state,
+        "balances",
+        accounts.map(|account| format!(r#"{{"account": "account-{account}", "cents": {}}}"#, cents(account))),
+    );
+    state
+}
+
+#[test]
+fn a_payment_that_is_added_twice_changes_a_total() {
+    assert_eq!(judge(ledger, &all()), PASS);
+    let found = judge(ledger, &with_repeat(4));
+    assert_fails(&found, "table balances differs from a run without faults: account-1 has cents = 682, not 554");
+    assert_fails(&found, "payment-4 was delivered twice");
+    assert_fails(&found, "--waive field:table:balances:cents");
+}
+
+#[test]
+fn a_waiver_takes_out_only_what_it_names() {
+    let run = |applied: &[usize]| outcome(ledger(applied, 7), &all());
+    for name in ["field:table:balances:cents", "destination:table:balances"] {
+        assert_eq!(judge_state(ledger, waiving(name), &run(&with_repeat(4))), PASS);
+        assert_fails(&judge_state(ledger, waiving(name), &run(&all_but(4))), "missing from table payments");
+    }
+    assert_fails(&judge_state(ledger, waiving("retries:table:balances"), &run(&with_repeat(4))), "cents");
+}
+
+fn forwarder(applied: &[usize], time: u64) -> FinalState {
+    let mut state = FinalState::default();
+    record(&mut state, "out", None, &format!(r#"{{"started": {time}}}"#));
+    for input in applied {
+        let value = format!(r#"{{"payment": "payment-{input}", "sent": "at {time} or so"}}"#);
+        record(&mut state, "out", Some(&format!("account-{}", input % PARTITIONS)), &value);
+    }
+    state
+}
+
+#[test]
+fn a_topic_may_repeat_records_but_may_not_lose_or_reorder_them() {
+    assert_eq!(judge(forwarder, &with_repeat(4)), PASS);
+    assert_eq!(judge(forwarder, &[&all()[..8], &all()[2..]].concat()), PASS);
+    assert_fails(&judge(forwarder, &all_but(4)), "1 of 12 accepted inputs is missing from topic out");
+
+    // The consumer has got the records in this order too, which a partition does not allow.
+    assert_fails(
+        &judge(forwarder, &[all_but(4), vec![4]].concat()),
+        "account-1 has value.payment = payment-4, not payment-10",
+    );
+    assert_fails(
+        &judge(forwarder, &[0, 4, 2, 3, 1, 5, 6, 7, 8, 9, 10, 11]),
+        "the results for account-1 are in another order",
+    );
+
+    let exactly_once = Settings { guarantee: Some(Guarantee::ExactlyOnce), ..Settings::default() };
+    assert_fails(&judge_state(forwarder, exactly_once, &outcome(forwarder(&with_repeat(4), 7), &all())), "more often");
+}
+
+#[test]
+fn an_order_across_partitions_explains_a_difference() {
+    let latest: Model = |applied, _| {
+        let mut state = FinalState::default();
+        table(&mut state, "latest", applied.last().map(|input| payment(*input)));
+        state
+    };
+    assert_eq!(judge(latest, &[all_but(9), vec![9]].concat()), PASS);
+    assert_fails(&judge(latest, &[all_but(6), vec![6]].concat()), "table latest");
+}
+
+/// Each delivery takes a number, so a repeat leaves a gap.
+fn numbered(applied: &[usize], _: u64) -> FinalState {
+    let mut state = FinalState::default();
+    let number = |input: &usize| applied.iter().position(|other| other == input).unwrap() + 1;
+    table(
+        &mut state,
+        "payments",
+        distinct(applied).iter().map(|input| format!(r#"{{"id": {}, "payment": "payment-{input}"}}"#, number(input))),
+    );
+    applied.iter().for_each(|input| record(&mut state, "stored", None, &format!(r#"{{"id": {}}}"#, number(input))));
+    state
+}
+
+#[test]
+fn a_gap_in_a_sequence_is_no_difference_and_a_repeat_does_not_hide_a_loss() {
+    assert_eq!(judge(numbered, &with_repeat(4)), PASS);
+
+    let mut state = numbered(&with_repeat(4), 7);
+    state.rows.get_mut(&Destination::new(Kind::Topic, "stored", "")).unwrap().pop();
+    assert_fails(&judge_state(numbered, Settings::default(), &outcome(state, &with_repeat(4))), "topic stored");
+}
+
+#[test]
+fn a_count_of_attempts_and_a_log_of_deliveries_need_a_waiver() {
+    let attempts: Model = |applied, _| {
+        let mut state = FinalState::default();
+        let count = |input: &usize| applied.iter().filter(|other| *other == input).count();
+        table(
+            &mut state,
+            "jobs",
+            distinct(applied)
+                .iter()
+                .map(|input| format!(r#"{{"id": "payment-{input}", "attempts": {}}}"#, count(input))),
+        );
+        state
+    };
+    assert_eq!(judge(attempts, &with_repeat(4)), ["retries:table:jobs"]);
+    let run = |applied: &[usize]| outcome(attempts(applied, 7), &all());
+    assert_eq!(judge_state(attempts, waiving("retries:table:jobs"), &run(&with_repeat(4))), PASS);
+    assert_fails(&judge_state(attempts, waiving("retries:table:jobs"), &run(&all_but(4))), "missing");
+
+    let inserts: Model = |applied, _| {
+        let mut state = FinalState::default();
+        table(&mut state, "audit", applied.iter().map(|input| payment(*input)));
+        state
+    };
+    assert_fails(&judge(inserts, &with_repeat(4)), "1 of 12 accepted inputs is in table audit more often");
+}
+
+#[test]
+fn a_dead_letter_is_diverted_only_if_nothing_consumes_it() {
+    let mut run = outcome(ledger(&all_but(4), 7), &all());
+    record(&mut run.state, "dead", None, &payment(4));
+    assert_eq!(judge_state(ledger, Settings::default(), &run), ["diverted:dead"]);
+
+    run.consumed_topics.insert("dead".to_owned());
+    assert_fails(&judge_state(ledger, Settings::default(), &run), "missing from table payments");
+}
+
+#[test]
+fn a_destination_that_cannot_be_read_or_compared_prevents_a_pass() {
+    let mut run = outcome(ledger(&all(), 7), &all());
+    run.state.add_unreadable("cache", "it is down");
+    assert_eq!(judge_state(ledger, Settings::default(), &run), ["store:cache"]);
+
+    let binary: Model = |applied, time| {
+        let mut state = ledger(applied, time);
+        applied.iter().for_each(|input| record(&mut state, "totals", Some("all"), &format!("\0\u{1}{input}{time}")));
+        state
+    };
+    assert_eq!(judge(binary, &all()), ["destination:topic:totals"]);
+    assert!(learn(|_, _| FinalState::default(), Settings::default()).is_err());
+}
+
+#[test]
+fn a_file_is_a_result_unless_it_is_an_unsynced_log() {
+    fn files(applied: &[usize], time: u64, is_synced: bool) -> FinalState {
+        let mut state = ledger(&distinct(applied), time);
+        let content = String::from_iter(
+            applied.iter().filter(|input| time != 7 || **input != 4).map(|input| format!("{time},payment-{input}\n")),
+        );
+        state.add_files(
+            "",
+            &[WrittenFile { path: "/data/payments.log".into(), content: content.into(), is_synced }],
+            &[],
+        );
+        state
+    }
+    assert_eq!(judge(|applied, time| files(applied, time, false), &all()), PASS);
+    assert_fails(&judge(|applied, time| files(applied, time, true), &all()), "missing from file /data/payments.log");
+}
+
+#[test]
+fn a_control_run_shows_whether_a_loss_is_noticed() {
+    let baseline = learn(ledger, Settings::default()).unwrap();
+    assert_eq!(baseline.control(baseline.inputs_to_withhold()[0], &experiment(ledger)), Ok(Some(Vec::new())));
+
+    let flag: Model = |applied, _| {
+        let mut state = FinalState::default();
+        table(&mut state, "status", applied.first().map(|_input| r#"{"has_begun": true}"#.to_owned()));
+        state
+    };
+    assert_eq!(learn(flag, Settings::default()).unwrap().control(0, &experiment(flag)), Ok(None));
+}
