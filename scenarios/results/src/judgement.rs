@@ -131,7 +131,8 @@ impl Report<'_> {
                 if let Some(why) = &self.findings.doubt {
                     out.requirements.push(Application.missing(id, &format!("{first}, but {why}")));
                 } else {
-                    let mut evidence = vec![first + &doubt];
+                    let cause = self.redelivery(differences[0]).map(|cause| format!("; {cause}")).unwrap_or_default();
+                    let mut evidence = vec![first + &cause + &doubt];
                     evidence.extend(self.details(destination, differences));
                     evidence.extend(
                         all.iter()
@@ -282,9 +283,6 @@ impl Report<'_> {
                     .then(|| format!("{} in all", counted(differences.len() as u64, "difference"))),
             );
         }
-        if differences[0].what != What::Missing {
-            lines.splice(..0, self.redelivery(differences[0]));
-        }
 
         let mut refused = self.run.attempts.iter().filter(|attempt| !self.accepted.contains(&attempt.input));
         let refused =
@@ -302,15 +300,20 @@ impl Report<'_> {
 
     /// A sentence about an input of this row that the application got again. A consumer resumes with the first record
     /// that it has not committed, so that record is the likeliest to have been applied before.
-    fn redelivery(&self, Difference { row, .. }: &Difference) -> Option<String> {
+    fn redelivery(&self, Difference { what, row, .. }: &Difference) -> Option<String> {
+        if matches!(what, What::Missing | What::Reordered) {
+            return None;
+        }
         let inputs = &self.baseline.inputs;
         let values = BTreeSet::from_iter(
             row.named().map(|(_, value)| value).filter(|value| value.iter().any(u8::is_ascii_alphabetic)),
         );
-        let repeated = self.run.receipts.iter().filter(|(_, receipt)| receipt.deliveries.len() > 1);
+        let repeated = self.run.receipts.iter().filter(|(input, receipt)| {
+            receipt.deliveries.len() > 1 && (row.inputs().next().is_none() || row.inputs().any(|own| own == **input))
+        });
         let (input, receipt) = repeated.min_by_key(|(input, receipt)| {
             let shares_value = inputs.rows[**input].named().any(|(_, value)| values.contains(value));
-            (!row.inputs().any(|own| own == **input), !shares_value, !receipt.deliveries[1].is_first)
+            (!shares_value, !receipt.deliveries[1].is_first)
         })?;
         let times = Vec::from_iter(receipt.deliveries.iter().map(|delivery| moment(delivery.at)));
         let often = if times.len() == 2 { "twice".to_owned() } else { format!("{} times", times.len()) };

@@ -224,7 +224,7 @@ impl ExternalClients {
             }
             _ if activity.clients.is_empty()
                 && !activity.has_workloads
-                && !(self.is_system() && goal.has_check_process()) =>
+                && !((self.is_system() || goal.requests().is_some()) && goal.has_check_process()) =>
             {
                 let cause = notices.cause().map(|cause| format!("; {cause}")).unwrap_or_default();
                 format!("no external client sent a request{cause}")

@@ -286,10 +286,10 @@ impl Baseline {
         let reached =
             Vec::from_iter(self.rules.keys().map(|destination| inputs_in(rows_in(&self.rows[0], destination))));
         let widest = accepted.iter().max_by_key(|input| reached.iter().filter(|inputs| inputs.contains(input)).count());
-        let mut inputs =
-            Vec::from_iter(widest.into_iter().chain(accepted.get(accepted.len() / 2)).chain(accepted.first()).copied());
-        inputs.dedup();
-        inputs
+        // In a table of last values, only the last input is sure to have an effect.
+        let others = [accepted.last(), accepted.get(accepted.len() / 2), accepted.first()];
+        let mut seen = BTreeSet::new();
+        widest.into_iter().chain(others.into_iter().flatten()).copied().filter(|input| seen.insert(*input)).take(3).collect()
     }
 
     /// Runs the application without this input, and compares the result as if it had been delivered. Returns the

@@ -38,8 +38,8 @@ fn is_distinctive(value: &[u8]) -> bool {
 }
 
 impl Identifiers {
-    /// Takes the fields whose values differ between the inputs. A value that several inputs share counts only if they
-    /// have no identifiers of their own, as in the steps of one order.
+    /// Takes the fields whose values differ between the inputs. A value that several inputs share counts only if it
+    /// has a digit and they have no identifiers of their own, as in the steps of one order.
     pub(crate) fn new<'a>(inputs: impl Iterator<Item = (usize, &'a Row)>) -> Self {
         let mut columns = BTreeMap::<&str, Vec<&Bytes>>::new();
         let mut holders = BTreeMap::<&Bytes, Vec<usize>>::new();
@@ -60,7 +60,7 @@ impl Identifiers {
             for value in columns.values().flatten() {
                 let is_due = |inputs: &Vec<usize>| match inputs[..] {
                     [_] => true,
-                    _ => is_shared && inputs.iter().all(|input| !of_inputs.contains_key(input)),
+                    _ => is_shared && value.iter().any(u8::is_ascii_digit) && inputs.iter().all(|input| !of_inputs.contains_key(input)),
                 };
                 let Some(inputs) = holders.get(value).filter(|inputs| is_due(inputs)).cloned() else { continue };
                 holders.remove(value);
