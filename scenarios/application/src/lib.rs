@@ -38,7 +38,8 @@ pub use input::goal::{Goal, GoalInput};
 pub use input::result_check::{Comparison, Copies, Reference, ResultCheck, SharedExperiment};
 pub use input::scenario_defaults::{add_defaults, extend_retention};
 pub use input::{
-    Details, Feed, MAX_INPUT_MIB, MAX_RECORDS, Requests, generated_records, is_of_kcat, read_json_records, read_records,
+    Details, Feed, MAX_INPUT_MIB, MAX_RECORDS, Requests, generated_records, is_of_kcat, looks_like_record,
+    read_json_records, read_records,
 };
 pub(crate) use messages::Input;
 pub use messages::Stop;

@@ -96,7 +96,7 @@ impl Report<'_> {
         for (destination, differences) in &self.findings.differences {
             let mut differences = Vec::from_iter(differences.iter().filter(|difference| is_selected(difference)));
             differences.sort_by_key(|difference| match difference.what {
-                What::Missing | What::Changed(_) => 0,
+                What::Missing | What::Changed(_) | What::WrongId(..) => 0,
                 What::Repeated | What::Reordered | What::Added => 1,
             });
             all.extend((!differences.is_empty()).then_some((destination, differences)));
@@ -109,7 +109,7 @@ impl Report<'_> {
         match difference.what {
             What::Missing if !self.baseline.settings.is_same_result => RESULTS_COMPLETE,
             What::Repeated => RESULTS_ONCE,
-            What::Missing | What::Changed(_) | What::Reordered | What::Added => SAME_RESULT,
+            What::Missing | What::Changed(_) | What::WrongId(..) | What::Reordered | What::Added => SAME_RESULT,
         }
     }
 
@@ -150,7 +150,9 @@ impl Report<'_> {
             out.checks.extend(judge_last_request(&self.run.attempts));
         }
 
-        if self.findings.differences.is_empty() && self.findings.diverted.is_empty() && !self.findings.rules.is_empty()
+        if self.findings.differences.is_empty()
+            && self.findings.diverted.is_empty()
+            && self.findings.rules.values().any(|rule| rule.is_result)
         {
             let inputs = counted(self.accepted.len() as u64, "accepted input");
             out.lines
@@ -159,7 +161,12 @@ impl Report<'_> {
     }
 
     fn destinations(&self) -> String {
-        let names = self.findings.rules.keys().map(ToString::to_string);
+        let names = self
+            .findings
+            .rules
+            .iter()
+            .filter(|(_, rule)| rule.is_result)
+            .map(|(destination, _)| destination.to_string());
         let mut names = Vec::from_iter(names);
         names.dedup();
         some(names)
@@ -238,6 +245,9 @@ impl Report<'_> {
             What::Missing => format!("it lacks a row{}", content(&difference.row)),
             What::Added => format!("it has an additional row{}", content(&difference.row)),
             What::Repeated => format!("it repeats a row{}", content(&difference.row)),
+            What::WrongId(field, id) => {
+                format!("{} has {}, which is not its id", label(), cell(field.name().unwrap_or_default(), id))
+            }
             What::Reordered => format!("the results for {} are in another order", label()),
             What::Changed(changes) => {
                 let named = Vec::from_iter(changes.iter().filter(|change| change.field.name().is_some()));
@@ -330,7 +340,7 @@ impl Report<'_> {
             {
                 Unverified::Field.option(format!("{}:{}", destination.id(), broker_types::OneLine(name)))
             }
-            What::Missing | What::Changed(_) | What::Reordered | What::Added => {
+            What::Missing | What::Changed(_) | What::WrongId(..) | What::Reordered | What::Added => {
                 Unverified::Destination.option(destination.id())
             }
         };
@@ -367,6 +377,15 @@ impl Report<'_> {
 
         for (destination, rule) in rules {
             let id = destination.id();
+            if !rule.is_result {
+                continue;
+            }
+            for name in rule.opaque.iter().filter_map(Field::name) {
+                let reason = format!(
+                    "In {destination}, {name} is binary and differs between runs without faults, so only the identifiers in it are checked."
+                );
+                out.requirements.push(Unverified::Field.of(format!("{id}:{}", broker_types::OneLine(name)), &reason));
+            }
             let is_uncounted = !rule.all.has_counts && !settings.is_same_result;
             if let Some(why) = rule.doubt {
                 let reason =
@@ -375,9 +394,7 @@ impl Report<'_> {
             } else if is_uncounted && settings.guarantee == Some(Guarantee::ExactlyOnce) {
                 let why = format!("without faults, the number of rows in {destination} already varies");
                 out.requirements.push(Application.missing(RESULTS_ONCE, &why));
-            } else if is_uncounted && settings.guarantee.is_none() && !destination.kind.is_append_only()
-                || settings.waives(Unverified::Retries, &id)
-            {
+            } else if is_uncounted && settings.guarantee.is_none() && !destination.kind.is_append_only() {
                 let reason = format!(
                     "Repeats in {destination} are not checked, because its number of rows varies without faults."
                 );
@@ -391,6 +408,9 @@ impl Report<'_> {
                     .map(|name| Unverified::Field.of(format!("{id}:{name}"), "")),
             );
         }
+        let others =
+            self.run.state.rows.keys().filter(|destination| settings.waives(Unverified::Retries, &destination.id()));
+        out.requirements.extend(others.map(|destination| Unverified::Retries.of(destination.id(), "")));
         for destination in excluded {
             let is_of_store = settings.waives(Unverified::Store, &destination.service);
             out.requirements.push(if is_of_store {
@@ -405,7 +425,7 @@ impl Report<'_> {
         out.notes.push(NoteKind::Detail.note(format!("The input changes {}.", self.destinations())));
 
         let mut volatile = Vec::new();
-        for (destination, rule) in &self.findings.rules {
+        for (destination, rule) in self.findings.rules.iter().filter(|(_, rule)| rule.is_result) {
             let waived = self.baseline.settings.waived_fields(destination);
             let fields = rule.last.as_ref().map_or(&rule.all.volatile, |last| &last.volatile);
             let names = Vec::from_iter(

@@ -20,5 +20,5 @@ mod tests;
 
 pub use comparison::{Baseline, Experiment, Guarantee, Inputs, Pace, Progress, Settings, Variation};
 pub use judgement::{ACCEPTS_REQUESTS, Judgement, RESULTS_COMPLETE, RESULTS_ONCE, SAME_RESULT, judge_last_request};
-pub use outcome::{Attempt, Delivery, Outcome, Receipt};
+pub use outcome::{Attempt, Delivery, Outcome, Receipt, Servers};
 pub use state::{Destination, FinalState, Identifiers, Kind, Response, Row, WrittenFile};

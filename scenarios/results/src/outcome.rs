@@ -4,10 +4,14 @@ use crate::state::{FinalState, Response};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+/// The first bytes that clients have sent to each server, by the index of its host and its port.
+pub type Servers = BTreeMap<(usize, u16), Vec<Vec<u8>>>;
+
 /// All times count from the start of the run.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Outcome {
     pub state: FinalState,
+    pub servers: Servers,
     /// For each record of the input that was written, by its index.
     pub receipts: BTreeMap<usize, Receipt>,
     /// The HTTP requests of the input, in the order in which they ended.

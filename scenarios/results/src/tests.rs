@@ -256,7 +256,7 @@ fn a_destination_that_cannot_be_read_or_compared_prevents_a_pass() {
         applied.iter().for_each(|input| record(&mut state, "totals", Some("all"), &format!("\0\u{1}{input}{time}")));
         state
     };
-    assert_eq!(judge(binary, &all()), ["destination:topic:totals"]);
+    assert_eq!(judge(binary, &all()), ["field:topic:totals:value"]);
     assert!(learn(|_, _| FinalState::default(), Settings::default()).is_err());
 }
 
@@ -289,4 +289,100 @@ fn a_control_run_shows_whether_a_loss_is_noticed() {
         state
     };
     assert_eq!(learn(flag, Settings::default()).unwrap().control(0, &experiment(flag)), Ok(None));
+}
+
+#[test]
+fn a_destination_that_the_input_does_not_change_must_stay_as_it_is() {
+    let reserving: Model = |applied, time| {
+        let mut state = ledger(applied, time);
+        table(&mut state, "stock", [r#"{"sku": "tea", "reserved": 0}"#.to_owned()]);
+        // A longer run has more heartbeats.
+        table(
+            &mut state,
+            "beats",
+            (0..time % 5 + applied.len() as u64 / 6 + 1).map(|beat| format!(r#"{{"at": {}}}"#, time * 100 + beat)),
+        );
+        state
+    };
+    assert_eq!(judge(reserving, &all()), PASS);
+
+    let mut run = outcome(ledger(&all(), 7), &all());
+    table(&mut run.state, "stock", [r#"{"sku": "tea", "reserved": 1}"#.to_owned()]);
+    record(&mut run.state, "refunds", None, &payment(4));
+    assert_eq!(judge_state(reserving, Settings::default(), &run), ["retries:table:stock", "retries:topic:refunds"]);
+}
+
+#[test]
+fn a_volatile_value_does_not_hide_the_others_of_its_column() {
+    let statistics: Model = |applied, time| {
+        let mut state = ledger(&distinct(applied), time);
+        let values = [("revenue", applied.len() as u64), ("updated", 1_767_268_800 + time)];
+        table(&mut state, "stats", values.map(|(name, value)| format!(r#"{{"name": "{name}", "value": {value}}}"#)));
+        state
+    };
+    assert_eq!(judge(statistics, &all()), PASS);
+    assert_fails(&judge(statistics, &with_repeat(4)), "revenue has value = 13, not 12");
+
+    let mut run = outcome(ledger(&all(), 7), &all());
+    run.state.rows.get_mut(&Destination::new(Kind::Table, "payments", "")).unwrap()[4] = row(r#"{"id": "payment-4"}"#);
+    assert_fails(&judge_state(ledger, Settings::default(), &run), "payment-4 has no at");
+}
+
+#[test]
+fn only_a_sum_whose_last_digits_vary_is_rounded() {
+    let exact: Model = |applied, time| {
+        let mut state = ledger(&distinct(applied), time);
+        table(&mut state, "wallet", [format!(r#"{{"ether": "24999999.999992{:02}"}}"#, applied.len())]);
+        state
+    };
+    assert_fails(&judge(exact, &with_repeat(4)), "table wallet");
+
+    let inexact: Model = |applied, time| {
+        let mut state = ledger(&distinct(applied), time);
+        table(&mut state, "wallet", [format!(r#"{{"euros": {}.3000000000000{}}}"#, applied.len(), time % 10)]);
+        state
+    };
+    assert_eq!(judge(inexact, &all()), PASS);
+    assert_fails(&judge(inexact, &with_repeat(4)), "table wallet");
+}
+
+#[test]
+fn an_event_must_have_the_random_id_of_its_row() {
+    fn announced(applied: &[usize], time: u64, first_event: usize) -> FinalState {
+        let mut state = FinalState::default();
+        let with_id = |at: usize| format!(r#"{{"id": "f{time:04}-{at:04}a", "payment": "payment-{}"}}"#, applied[at]);
+        table(
+            &mut state,
+            "payments",
+            (0..applied.len()).filter(|at| !applied[..*at].contains(&applied[*at])).map(with_id),
+        );
+        (first_event..applied.len()).for_each(|at| record(&mut state, "stored", None, &with_id(at)));
+        state
+    }
+    let model: Model = |applied, time| announced(applied, time, 0);
+    assert_eq!(judge(model, &with_repeat(0)), PASS);
+    let run = outcome(announced(&with_repeat(0), 7, 1), &with_repeat(0));
+    assert_fails(
+        &judge_state(model, Settings::default(), &run),
+        "payment-0 has value.id = f0007-0001a, which is not its id",
+    );
+}
+
+#[test]
+fn a_later_record_excuses_an_intermediate_total_but_not_another_event() {
+    let totals: Model = |applied, _| {
+        let mut state = FinalState::default();
+        applied.first().into_iter().for_each(|_| {
+            record(&mut state, "out", Some("all"), &format!(r#"{{"type": "Total", "n": {}}}"#, applied.len()))
+        });
+        state
+    };
+    let after = |earlier: &str| {
+        let mut run = outcome(FinalState::default(), &all());
+        record(&mut run.state, "out", Some("all"), earlier);
+        run.state.extend(totals(&all(), 7));
+        judge_state(totals, Settings::default(), &run)
+    };
+    assert_eq!(after(r#"{"type": "Total", "n": 5}"#), PASS);
+    assert_eq!(after(r#"{"type": "Rejected", "n": 5}"#), ["retries:topic:out"]);
 }

@@ -30,6 +30,8 @@ const LIST_TABLES: &str = "SELECT table_schema, table_name FROM information_sche
 /// Returns a row if the user may read all schemas.
 const FIND_GLOBAL_SELECT: &str =
     "SELECT grantee FROM information_schema.user_privileges WHERE privilege_type = 'SELECT'";
+const LIST_GENERATED: &str = "SELECT table_schema, table_name, column_name FROM information_schema.columns \
+    WHERE extra LIKE '%auto_increment%'";
 /// The columns that `SELECT *` leaves out.
 const LIST_INVISIBLE_COLUMNS: &str = "SELECT table_schema, table_name, column_name FROM information_schema.columns \
     WHERE extra LIKE '%INVISIBLE%' ORDER BY ordinal_position";
@@ -137,6 +139,7 @@ impl Client {
             self.list::<0>(statement).await?;
         }
         let invisible = self.list::<3>(LIST_INVISIBLE_COLUMNS).await?;
+        let generated = self.list::<3>(LIST_GENERATED).await?;
         for key in self.list(LIST_TABLES).await? {
             if let Some(Ok(_)) = tables.get(&key) {
                 continue;
@@ -148,7 +151,11 @@ impl Client {
             let select = format!("SELECT *{columns} FROM {}.{} USE INDEX ()", quote(schema, "`"), quote(name, "`"));
             let table = match self.query(&select, &format!("{schema}.{name}"), budget).await {
                 Err(error @ Error::Unreadable { .. }) => Err(error),
-                rows => Ok(Table::new(TableKind::Table, schema, name, rows?)),
+                rows => {
+                    let own = generated.iter().filter(|column| column.starts_with(&key));
+                    let generated = own.map(|[.., column]| column.clone()).collect();
+                    Ok(Table { generated, ..Table::new(TableKind::Table, schema, name, rows?) })
+                }
             };
             tables.insert(key, table);
         }

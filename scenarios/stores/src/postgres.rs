@@ -28,6 +28,8 @@ const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL 
     SET LOCAL max_parallel_workers_per_gather = 0; SET LOCAL synchronize_seqscans = off; \
     SET LOCAL statement_timeout = 0; SET LOCAL bytea_output = hex; SET LOCAL TimeZone = 'UTC'";
 const LIST_DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1";
+const LIST_GENERATED: &str = "SELECT table_schema, table_name, column_name FROM information_schema.columns \
+    WHERE is_identity = 'YES' OR column_default LIKE 'nextval(%' ORDER BY 1, 2, 3";
 const LIST_TABLES: &str = "SELECT nspname, relname, relkind FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace \
     WHERE relkind IN ('r', 'p') AND NOT relispartition AND nspname !~ '^pg_' AND nspname <> 'information_schema' \
     ORDER BY 1, 2";
@@ -196,14 +198,20 @@ impl Client {
     async fn read_database(&mut self, database: &str, budget: &mut Budget) -> Result<Vec<Table>, Error> {
         let listing = format!("{BEGIN}; {LIST_TABLES}");
         let mut tables = Vec::new();
-        for row in self.query(&listing, database, &mut Budget::new(u64::MAX)).await? {
+        let listed = self.query(&listing, database, &mut Budget::new(u64::MAX)).await?;
+        let generated = self.query(LIST_GENERATED, database, &mut Budget::new(u64::MAX)).await?;
+        for row in listed {
             let [schema, table, kind] = row.fields.as_array().ok_or(Error::Malformed)?.each_ref().map(|it| text(&it.1));
             // The rows of a partitioned table are in its partitions, but a child that inherits is a table of its own.
             let scope = if kind == "p" { "" } else { "ONLY" };
             let select = format!("SELECT * FROM {scope} {}.{}", quote(&schema, "\""), quote(&table, "\""));
+            let own = generated
+                .iter()
+                .filter(|column| text(&column.fields[0].1) == schema && text(&column.fields[1].1) == table);
+            let generated = own.map(|column| text(&column.fields[2].1)).collect();
             let name = if schema == "public" { table } else { format!("{schema}.{table}") };
             let rows = self.query(&select, &format!("{database}.{name}"), budget).await?;
-            tables.push(Table::new(TableKind::Table, database, &name, rows));
+            tables.push(Table { generated, ..Table::new(TableKind::Table, database, &name, rows) });
         }
         Ok(tables)
     }

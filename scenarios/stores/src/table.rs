@@ -11,6 +11,8 @@ pub struct Table {
     pub name: String,
     /// In the order of storage or insertion, if the store has such an order.
     pub rows: Vec<Row>,
+    /// The columns that PostgreSQL or MySQL fills from a sequence.
+    pub generated: Vec<String>,
     /// The remaining lifetime of a Redis key.
     pub expires_in: Option<Duration>,
 }
@@ -37,7 +39,14 @@ pub struct Row {
 
 impl Table {
     pub(crate) fn new(kind: TableKind, database: &str, name: &str, rows: Vec<Row>) -> Self {
-        Self { kind, database: database.to_owned(), name: name.to_owned(), rows, expires_in: None }
+        Self {
+            kind,
+            database: database.to_owned(),
+            name: name.to_owned(),
+            rows,
+            generated: Vec::new(),
+            expires_in: None,
+        }
     }
 }
 

@@ -19,7 +19,7 @@ STEPS = {
     "kill": ['on = { event = "response", api = "OffsetCommit" }\nkill-command = { down = "1s" }'],
     "refusal": ['on = { event = "request", api = "Produce", nth = 3 }\nrefuse-requests = { api = "Produce", error = "UNKNOWN_SERVER_ERROR" }'],
 }
-TOKENS = ["MADEUP21abcdefghijkl", "MADEUP22abcdefghijkl", "MADEUP23abcdefghijkl"]
+TOKENS = ["MADEUP21abcdefghijkl", "MADEUP22abcdefghijkl", "MADEUP23abcdefghijkl", "MADEUP24abcdefghijkl"]
 URL = "http://localhost:8080/orders"
 
 
@@ -34,7 +34,7 @@ INPUTS = {
     "request": f'{{\n  "url": "{URL}",\n  "value": {{"order": {{id}}}}\n}}\n',
     "anonymous": json.dumps({"url": URL, "value": {"product": "tea"}}),
     "secrets": json.dumps({
-        "url": f"{URL}?api_key={TOKENS[0]}",
+        "url": f"{URL}?api_key={TOKENS[0]}&code={TOKENS[3]}",
         "headers": {"X-Api-Key": TOKENS[1], "Authorization": f"Bearer {TOKENS[2]}"},
         "value": {"order": "o-{id}"},
     }),

@@ -42,6 +42,14 @@ pub fn read_json_records(file: &[u8]) -> Result<Vec<Record>, String> {
     Ok(records)
 }
 
+/// Whether this line has a value and another field of a record, whatever else is wrong with it.
+pub fn looks_like_record(line: &[u8]) -> bool {
+    Object::read(line).is_ok_and(|object| {
+        let has_any = |names: &[&str]| names.iter().any(|name| object.has(name));
+        has_any(&["value", "value_base64"]) && has_any(&["key", "key_base64", "topic", "partition", "headers"])
+    })
+}
+
 /// Whether this looks like a line of `kcat -J`.
 pub fn is_of_kcat(line: &[u8]) -> bool {
     Object::read(line)

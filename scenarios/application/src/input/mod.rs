@@ -11,7 +11,7 @@ mod variations;
 
 pub(crate) use feed::Padding;
 pub use feed::{Details, Feed};
-pub use json::{is_of_kcat, read_json_records};
+pub use json::{is_of_kcat, looks_like_record, read_json_records};
 pub use requests::Requests;
 
 use bytes::Bytes;
@@ -88,6 +88,13 @@ fn decode(file: &[u8]) -> Result<Bytes, String> {
 /// The lines that are not empty, with their numbers. There is at least one.
 fn lines(text: &[u8]) -> Result<Vec<(usize, &[u8])>, String> {
     check_json(text.trim_ascii())?;
+    // A line that only opens an object or an array is no record of its own.
+    if let Some(index) = text.split(|byte| *byte == b'\n').position(|line| matches!(line.trim_ascii(), b"{" | b"[")) {
+        return Err(format!(
+            "line {} begins a JSON value of several lines, but each line must be a record; convert it with `jq -c .`",
+            index + 1
+        ));
+    }
 
     let end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
     let lines = text.split(|byte| *byte == end).map(|line| line.strip_suffix(b"\r").unwrap_or(line));
@@ -107,11 +114,8 @@ fn check_json(text: &[u8]) -> Result<(), String> {
         let filled = requests::with_id(&String::from_utf8_lossy(text), 0);
         let is_template = filled.starts_with('{');
         let mut values = serde_json::Deserializer::from_str(&filled).into_iter::<serde::de::IgnoredAny>();
-        return match filled.lines().next().map(str::trim) {
-            _ if is_template && matches!(values.next(), Some(Ok(_))) => {
-                Err("{id} is filled in only in HTTP requests".to_owned())
-            }
-            Some("{" | "[") => Err("it begins with a JSON value of several lines, which is invalid".to_owned()),
+        return match values.next() {
+            Some(Ok(_)) if is_template => Err("{id} is filled in only in HTTP requests".to_owned()),
             _ => Ok(()),
         };
     };
@@ -173,7 +177,9 @@ mod tests {
             assert!(read(text).unwrap_err().contains("jq -c"), "{text}");
         }
         assert!(read("{\"order\": {id}}").unwrap_err().contains("only in HTTP requests"));
-        assert!(read("{\n  \"order\": 1,\n}").unwrap_err().contains("invalid"));
+        for text in ["{\n  \"order\": 1,\n}", "{}\n{\n  \"order\": 1\n}", "// order\n{\n}"] {
+            assert!(read(text).unwrap_err().contains("several lines"), "{text}");
+        }
         assert_eq!(["[1]\n[2]", "a\t[1, 2]", "[INFO] up"].map(|text| read(text).unwrap().len()), [2, 1, 1]);
     }
 }

@@ -94,13 +94,14 @@ pub(crate) fn add_dumps(clients: &ExternalClients, exit: &Exit) {
 }
 
 fn add_tables(state: &mut FinalState, service: &str, tables: Vec<Table>) {
-    for Table { kind, database, name, rows, expires_in } in tables {
+    for Table { kind, database, name, rows, generated, expires_in } in tables {
         let rows = rows.into_iter().map(|stored| {
             let mut row = Row::default();
             stored.fields.iter().for_each(|(name, value)| row.add(name, value));
             row
         });
         let place = |kind| Destination::new(kind, &name, service).in_database(&database);
+        generated.iter().for_each(|column| state.add_generated(&place(Kind::Table), column));
         match kind {
             TableKind::Table => state.add(place(Kind::Table), rows),
             TableKind::Collection => state.add(place(Kind::Collection), rows),
@@ -129,7 +130,12 @@ impl Reader {
         stores.servers.extend((0..self.hosts.len()).filter(|index| members[*index].dump.is_some()));
 
         let deadline = self.env.mono() + READ_TIME;
-        let all_openings = self.clients.activity().processes.openings.clone();
+        let goal = &self.clients.plan.goal;
+        let baseline = goal.comparison().and_then(|comparison| comparison.baseline()?.ok());
+        let mut all_openings = baseline.map_or(&goal.variation.servers, |(baseline, _)| baseline.servers()).clone();
+        all_openings.extend(
+            self.clients.activity().processes.openings.iter().map(|(server, openings)| (*server, openings.clone())),
+        );
         let mut unknown = LeanSet::new();
         for ((index, port), openings) in
             all_openings.into_iter().filter(|((index, _), _)| members[*index].dump.is_none())

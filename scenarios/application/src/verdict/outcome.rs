@@ -72,6 +72,8 @@ pub(super) fn at_end(clients: &ExternalClients, seen: &Seen<'_>, activity: &Acti
         records.filter_map(|(topic, value)| Some((seen.ctx.topics.get(&topic)?.as_str(), seen.record(value)?)));
     let mut outcome = so_far(clients, activity, records);
     outcome.has_ended_itself = activity.ending == Some(Ending::Exited(Exit::Code(0)));
+    outcome.servers =
+        activity.processes.openings.iter().map(|(server, openings)| (*server, openings.clone())).collect();
     add_deliveries(clients, seen, &mut outcome);
     Ok(outcome)
 }

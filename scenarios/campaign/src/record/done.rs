@@ -2,6 +2,7 @@
 
 use super::determinism::Compared;
 use checker::{Requirement, RequirementKind, Requirements, Verdict};
+use reports::Unverified::{Diverted, Retries};
 use reports::RunReport;
 use reports::kinds::KNOWN;
 use scenarios_application::verdict::RESULT;
@@ -47,7 +48,10 @@ impl Done {
         let of_run = |listed: Requirement| {
             let is_of_campaign =
                 matches!(listed.kind, RequirementKind::Nemesis | RequirementKind::Fidelity) || listed.name == RESULT;
-            listed.required_if(!is_of_campaign)
+            // The user needs the run in which a result has differed, to decide whether that is a bug.
+            let is_difference = |waiver: reports::Waiver| [Retries, Diverted].iter().any(|kind| waiver.item(*kind).is_some());
+            let has_differed = !report.run.faults.is_empty() && listed.name.parse().is_ok_and(is_difference);
+            listed.required_if(!is_of_campaign || has_differed)
         };
         let expected = report.requirements().into_iter().map(of_run).collect::<Requirements>().exit_code() == 0;
         expected && !matches!(self.compared, Some(Compared::Different { .. }))

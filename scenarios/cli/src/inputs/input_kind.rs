@@ -3,7 +3,7 @@
 use super::input_records::read_file;
 use crate::arguments::{ApplicationArgs, InputFormat};
 use scenarios_application::simulated::Application;
-use scenarios_application::{Requests, read_json_records};
+use scenarios_application::{Requests, looks_like_record, read_json_records};
 use scenarios_file::Scenario;
 use scenarios_program::{Error, Result};
 use scenarios_runner::phases::Options;
@@ -44,6 +44,9 @@ pub(super) fn of_file(path: &Path, args: &ApplicationArgs) -> Result<InputKind> 
     match read_json_records(&bytes) {
         Ok(records) => Ok(InputKind::Records(InputFormat::Json, records[0].1.topic.clone())),
         Err(why) if args.input_format.is_some() || read_json_records(first).is_ok() => Err(invalid(why)),
+        Err(why) if looks_like_record(first) => {
+            Err(invalid(format!("{why}. To send each line as a value, add `--input-format text`")))
+        }
         Err(_) => Ok(InputKind::Records(InputFormat::Text, None)),
     }
 }

@@ -38,6 +38,25 @@ pub fn learn_command(words: &[String]) {
     known_mut().add_command(words);
 }
 
+/// A random value of this length may be a credential, whatever its name is.
+const LONG_TOKEN: usize = 16;
+/// Parts of the names of headers and query parameters with credentials, and of those with other random values.
+const CREDENTIALS: [&str; 6] = ["auth", "cookie", "jwt", "session", "signature", "assertion"];
+const HARMLESS: [&str; 9] =
+    ["idempoten", "request-id", "correlation", "trace", "content-", "accept", "user-agent", "origin", "referer"];
+
+/// A UUID is more often the id of a thing.
+fn looks_like_token(word: &str) -> bool {
+    let is_uuid = word.len() == 36 && word.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+    let longest_part =
+        word.split(|letter: char| !letter.is_ascii_alphanumeric()).max_by_key(|part| part.len()).unwrap_or_default();
+    word.len() >= LONG_TOKEN
+        && !is_uuid
+        && longest_part.len() >= LONG_TOKEN / 2
+        && is_distinctive(longest_part)
+        && word.contains(|letter: char| letter.is_ascii_digit())
+}
+
 /// Adds the credentials of an HTTP request: those in its headers, its query and its body. `place` says where the user
 /// keeps the request.
 pub fn learn_request<'a>(place: &str, headers: impl Iterator<Item = (&'a str, &'a str)>, target: &'a str, body: &str) {
@@ -45,9 +64,11 @@ pub fn learn_request<'a>(place: &str, headers: impl Iterator<Item = (&'a str, &'
     let query =
         target.split_once('?').map_or("", |(_, query)| query).split('&').filter_map(|pair| pair.split_once('='));
     for (name, value) in headers.chain(query) {
-        let is_credential =
-            ["cookie", "sig", "signature", "jwt"].iter().any(|word| name.to_ascii_lowercase().ends_with(word));
-        if is_credential || names::is_secret_variable(name) && !name.to_ascii_lowercase().contains("idempoten") {
+        let lower = name.to_ascii_lowercase();
+        let is_credential = CREDENTIALS.iter().any(|word| lower.contains(word)) && lower != "author" || lower == "sig";
+        let is_harmless = HARMLESS.iter().any(|word| lower.contains(word));
+        if !is_harmless && (is_credential || names::is_secret_variable(name) || value.split(' ').any(looks_like_token))
+        {
             // A reference finds its secret by the origin and the length.
             let parts = value
                 .split([' ', ';'])

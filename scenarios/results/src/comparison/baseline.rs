@@ -1,17 +1,16 @@
 //! What runs without faults have shown about an application.
 
 use super::difference::{Difference, Differences, What};
-use super::numbering::{Fields, Positions, Rows, may_have_sequences, sequences};
-use super::rule::{Rule, inputs_in};
+use super::numbering::{Positions, Rows, Sequences};
+use super::references::References;
+use super::rule::{Rule, Rules, inputs_in};
 use super::settings::{Inputs, Settings};
 use super::variation::{Experiment, Pace, Variation};
-use crate::outcome::Outcome;
+use crate::outcome::{Outcome, Servers};
 use crate::state::{Destination, Field, Identifiers, Kind, Row};
 use reports::Unverified;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-pub(super) type Rules = BTreeMap<Destination, Rule>;
 
 pub struct Baseline {
     pub(crate) settings: Settings,
@@ -21,10 +20,11 @@ pub struct Baseline {
     pub(super) rows: [Rows; 2],
     /// The rows of a run without input.
     pub(super) idle: Rows,
-    /// The names of the fields of each kind of row that the input does not cause.
+    /// The names of the fields of each kind of row that only the passing of time causes.
     background: BTreeMap<Destination, BTreeSet<Vec<Field>>>,
-    pub(crate) sequences: Fields,
-    /// For each destination that the input changes, and that the user has not excluded.
+    sequences: Sequences,
+    references: References,
+    /// For each destination with rows that the user has not excluded.
     pub(crate) rules: Rules,
     pub(crate) excluded: Vec<Destination>,
     /// Runs differ in which of these destinations gets an input, but not in the inputs that they get together.
@@ -67,8 +67,10 @@ impl Baseline {
         let may_change_pace = !settings.is_same_result && !first.has_ended_itself;
         let paced = may_change_pace.then(|| second(Pace::Other).ok()).flatten();
         let second = paced.map_or_else(|| second(Pace::AsGiven), Ok)?;
+        let servers = first.servers.clone();
         let only = |inputs: std::ops::Range<usize>| {
-            if settings.is_real_time { None } else { experiment(&Variation::of(Pace::Only(inputs.collect()))).ok() }
+            let variation = Variation { servers: servers.clone(), ..Variation::of(Pace::Only(inputs.collect())) };
+            if settings.is_real_time { None } else { experiment(&variation).ok() }
         };
 
         let mut baseline = Baseline {
@@ -78,7 +80,8 @@ impl Baseline {
             rows: Default::default(),
             idle: Rows::new(),
             background: BTreeMap::new(),
-            sequences: Fields::new(),
+            sequences: Sequences::default(),
+            references: References::default(),
             rules: Rules::new(),
             excluded: Vec::new(),
             alternatives: Vec::new(),
@@ -86,16 +89,17 @@ impl Baseline {
         let accepted = baseline.inputs.accepted(&baseline.runs[0]);
         baseline.idle = only(0..0).map(|run| baseline.rows_of(&run, &accepted)).unwrap_or_default();
         baseline.rows = baseline.runs.each_ref().map(|run| baseline.rows_of(run, &accepted));
-        baseline.remove_background();
+        let unchanged = baseline.remove_background();
 
         let count = baseline.inputs.rows.len();
-        if may_have_sequences(&baseline.rows[0], &baseline.inputs.rows)
+        if Sequences::may_exist(&baseline.runs[0].state, &baseline.rows[0], &baseline.idle, &baseline.inputs.rows)
             && let Some(run) = only(count / 2..count)
         {
-            baseline.sequences = sequences(&baseline.rows[0], &baseline.rows_of(&run, &accepted));
+            baseline.sequences =
+                Sequences::learn(&baseline.runs[0].state, &baseline.rows[0], &baseline.rows_of(&run, &accepted));
         }
-        baseline.learn_rules();
-        if baseline.rules.is_empty() {
+        baseline.learn_rules(&unchanged);
+        if !baseline.rules.values().any(|rule| rule.is_result) {
             let unread = baseline.runs[0].state.unreadable.iter().next();
             let unread =
                 unread.map(|(service, why)| format!(" that trial can read ({service}: {why})")).unwrap_or_default();
@@ -132,13 +136,17 @@ impl Baseline {
         all
     }
 
-    /// Removes each kind of row that is the same with and without input, such as heartbeats and the rows of a migration.
-    fn remove_background(&mut self) {
+    /// Removes each kind of row that the input does not change, and whose number depends on the length of a run, as
+    /// that of heartbeats does. Returns the destinations in which the input changes nothing.
+    fn remove_background(&mut self) -> BTreeSet<Destination> {
+        let mut unchanged = BTreeSet::new();
         for (destination, rows) in &self.idle {
+            let mut unchanged_kinds = BTreeSet::new();
             for kind in BTreeSet::from_iter(rows.iter().map(shape)) {
                 let [idle, first, second] = [&self.idle, &self.rows[0], &self.rows[1]].map(|rows| {
                     Vec::from_iter(rows_in(rows, destination).into_iter().filter(|row| shape(row) == kind))
                 });
+                let has_counts = [first.len(), second.len()] == [idle.len(); 2];
                 // The run without input has the seed and the date of the first run.
                 let is_unchanged = idle == first || {
                     let is_binary = first.iter().any(|row| row.binary_fields().next().is_some());
@@ -148,10 +156,13 @@ impl Baseline {
                     let has_other_inputs = inputs_in(first.iter().copied()) != inputs_in(idle.iter().copied());
                     !is_binary && !has_other_inputs && rule.sees_no_change(&idle, &first)
                 };
-                if is_unchanged {
-                    self.background.entry(destination.clone()).or_default().insert(kind);
+                if is_unchanged && !has_counts {
+                    self.background.entry(destination.clone()).or_default().insert(kind.clone());
                 }
+                unchanged_kinds.extend(is_unchanged.then_some(kind));
             }
+            let mut all = self.rows.iter().flat_map(|rows| rows_in(rows, destination)).chain(rows);
+            unchanged.extend(all.all(|row| unchanged_kinds.contains(&shape(row))).then(|| destination.clone()));
         }
         for (destination, rows) in self.rows.iter_mut().chain([&mut self.idle]).flatten() {
             self.background
@@ -159,24 +170,27 @@ impl Baseline {
                 .into_iter()
                 .for_each(|shapes| rows.retain(|row| !shapes.contains(&shape(row))));
         }
+        unchanged
     }
 
     pub(super) fn learn_rule(&self, destination: &Destination, runs: &[&Rows]) -> Rule {
         let runs = Vec::from_iter(runs.iter().map(|rows| rows_in(rows, destination)));
-        let numbers = self.sequences.get(destination).cloned().unwrap_or_default();
+        let numbers = self.sequences.fields.get(destination).cloned().unwrap_or_default();
         Rule::learn(destination, &runs, numbers, (&self.settings, &self.inputs))
     }
 
-    fn learn_rules(&mut self) {
+    fn learn_rules(&mut self, unchanged: &BTreeSet<Destination>) {
         let changed = self.rows.iter().chain([&self.idle]).flatten().filter(|(_, rows)| !rows.is_empty());
         for destination in BTreeSet::from_iter(changed.map(|(destination, _)| destination.clone())) {
             if self.settings.excludes(&destination) {
                 self.excluded.push(destination);
             } else {
-                let rule = self.learn_rule(&destination, &self.rows.each_ref());
+                let mut rule = self.learn_rule(&destination, &self.rows.each_ref());
+                rule.is_result = !unchanged.contains(&destination);
                 self.rules.insert(destination, rule);
             }
         }
+        self.references = References::learn(&self.rules, &self.rows, &self.sequences.fields);
 
         let has_inputs = |destination| self.rows.iter().any(|rows| !inputs_in(rows_in(rows, destination)).is_empty());
         let varying = self.rules.iter().filter(|(destination, rule)| !rule.has_same_inputs && has_inputs(destination));
@@ -194,16 +208,31 @@ impl Baseline {
         inputs_in(self.alternatives.iter().flat_map(|destination| rows_in(rows, destination)))
     }
 
-    /// The inputs whose identifiers are in a compared destination.
+    /// The inputs whose identifiers are in the results.
     pub(super) fn inputs_in(&self, rows: &Rows) -> BTreeSet<usize> {
-        inputs_in(self.rules.keys().flat_map(|destination| rows_in(rows, destination)))
+        inputs_in(
+            self.rules
+                .iter()
+                .filter(|(_, rule)| rule.is_result)
+                .flat_map(|(destination, _)| rows_in(rows, destination)),
+        )
     }
 
     /// The rules for the destinations of one run that can be compared.
     pub(super) fn rules_for(&self, run: &Outcome, rows: &Rows) -> Rules {
         let positions = Positions::of([(&self.runs[0], &self.rows[0]), (run, rows)]);
         let mut rules = self.rules.clone();
+        let new = rows
+            .keys()
+            .filter(|destination| !self.rules.contains_key(destination) && !self.settings.excludes(destination));
+        rules.extend(new.map(|destination| (destination.clone(), self.learn_rule(destination, &self.rows.each_ref()))));
         rules.retain(|destination, rule| {
+            // A fault leaves temporary files, records in retry topics, and dead letters that the user has accepted.
+            let is_passed_on = run.consumed_topics.contains(&destination.name)
+                || self.settings.waives(Unverified::Diverted, &destination.name);
+            if !rule.is_result && (destination.kind == Kind::File || destination.kind == Kind::Topic && is_passed_on) {
+                return false;
+            }
             positions.fields.get(destination).into_iter().for_each(|fields| rule.ignore(fields));
             let is_read = !run.state.unreadable.contains_key(&destination.service);
             rule.doubt.is_none() && is_read && !positions.checkpoints.contains(destination)
@@ -226,6 +255,10 @@ impl Baseline {
                 .or_default()
                 .extend(wanted.difference(&found).map(|input| Difference::of_input(*input)));
         }
+        let is_waived = |(destination, field): &(Destination, Field)| {
+            self.settings.waived_fields(destination).iter().any(|name| field.is_in(name))
+        };
+        self.references.check(rules, found, &is_waived, &mut all);
 
         // An application that stores an input once in one table may keep a log of its deliveries in another one.
         let is_exact = |destination: &&Destination| {
@@ -234,7 +267,8 @@ impl Baseline {
         let stored_once = inputs_in(rules.keys().filter(is_exact).flat_map(|destination| rows_in(found, destination)));
         for (destination, differences) in &mut all {
             let allows_retries = self.settings.waives(Unverified::Retries, &destination.id());
-            differences.retain_mut(|Difference { what, row, is_certain }| {
+            differences.retain_mut(|Difference { what, row, is_certain, .. }| {
+                *is_certain &= !self.sequences.counters.contains(destination);
                 let may_be_log =
                     self.settings.guarantee.is_none() && row.inputs().any(|input| stored_once.contains(&input));
                 *is_certain &= *what != What::Repeated || !may_be_log && !allows_retries;
@@ -274,6 +308,12 @@ impl Baseline {
         };
         match () {
             () if has_lost_store => Progress::Unknown,
+            // A row that is left over may still be on its way out, as in an outbox.
+            () if due.iter().all(had_no_effect)
+                && differences.values().flatten().any(|difference| !difference.is_certain) =>
+            {
+                Progress::Unknown
+            }
             () if due.iter().all(had_no_effect) => Progress::Complete,
             () if accepted == self.inputs.accepted(&self.runs[0]) => Progress::Incomplete,
             () => Progress::Unknown,
@@ -289,7 +329,13 @@ impl Baseline {
         // In a table of last values, only the last input is sure to have an effect.
         let others = [accepted.last(), accepted.get(accepted.len() / 2), accepted.first()];
         let mut seen = BTreeSet::new();
-        widest.into_iter().chain(others.into_iter().flatten()).copied().filter(|input| seen.insert(*input)).take(3).collect()
+        widest
+            .into_iter()
+            .chain(others.into_iter().flatten())
+            .copied()
+            .filter(|input| seen.insert(*input))
+            .take(3)
+            .collect()
     }
 
     /// Runs the application without this input, and compares the result as if it had been delivered. Returns the
@@ -299,9 +345,12 @@ impl Baseline {
     /// Why the run has no outcome.
     pub fn control(&self, input: usize, experiment: Experiment<'_>) -> Result<Option<Vec<String>>, String> {
         let others = (0..self.inputs.rows.len()).filter(|other| *other != input);
-        let run = experiment(&Variation::of(Pace::Only(others.collect())))?;
+        let run =
+            experiment(&Variation { servers: self.servers().clone(), ..Variation::of(Pace::Only(others.collect())) })?;
         let rows = self.rows_of(&run, &self.inputs.accepted(&self.runs[0]));
-        let differences = self.compare(&self.rules, &self.rows[0], &rows);
+        let mut rules = self.rules.clone();
+        rules.retain(|_, rule| rule.is_result);
+        let differences = self.compare(&rules, &self.rows[0], &rows);
 
         let is_blind = |(destination, rule): &(&Destination, &Rule)| {
             let is_reached = rule.has_same_inputs && inputs_in(rows_in(&self.rows[0], destination)).contains(&input)
@@ -312,8 +361,13 @@ impl Baseline {
                 && !differences.contains_key(destination)
                 && !self.settings.waives(Unverified::Retries, &destination.id())
         };
-        let blind = self.rules.iter().filter(is_blind).map(|(destination, _)| destination.to_string());
+        let blind = rules.iter().filter(is_blind).map(|(destination, _)| destination.to_string());
         Ok((!differences.is_empty()).then(|| blind.collect()))
+    }
+
+    /// The servers that every run has to read.
+    pub fn servers(&self) -> &Servers {
+        &self.runs[0].servers
     }
 
     /// The final states of the two runs. A recording keeps them, because a run in real time cannot be repeated.

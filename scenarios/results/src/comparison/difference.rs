@@ -13,6 +13,8 @@ pub(crate) struct Difference {
     pub(crate) what: What,
     /// The compared fields of the row without faults, if there is such a row.
     pub(crate) row: Row,
+    /// [`View::digest`] of that row.
+    pub(super) digest: u128,
     /// False if a correct application can cause it, by recording its retries or by losing a cache.
     pub(crate) is_certain: bool,
 }
@@ -22,6 +24,8 @@ pub(crate) struct Difference {
 pub(crate) enum What {
     Missing,
     Changed(Vec<Change>),
+    /// This field has a generated id that does not fit its row, or the row that it refers to.
+    WrongId(Field, Bytes),
     Repeated,
     Reordered,
     Added,
@@ -50,9 +54,10 @@ impl Change {
 
 impl View {
     pub(super) fn difference(&self, what: What, row: &Row) -> Difference {
+        let digest = self.digest(row);
         let mut row = row.clone();
-        row.fields.retain(|field, _| self.compares(field) || *field == Field::Inputs);
-        Difference { is_certain: what != What::Added, what, row }
+        row.fields.retain(|field, value| self.compares_value(field, value) || *field == Field::Inputs);
+        Difference { is_certain: what != What::Added, what, row, digest }
     }
 
     /// Rows that are equal also in their `numbers` count once towards the wanted rows.
@@ -118,14 +123,15 @@ impl View {
                 continue;
             };
 
-            let fields =
-                BTreeSet::from_iter(row.fields.keys().chain(other.fields.keys()).filter(|field| self.compares(field)));
+            let cell = |row: &Row, field: &Field| row.fields.get(field).map_or(0, |value| self.cell(field, value));
+            let fields = row.fields.keys().chain(other.fields.keys());
+            let fields = BTreeSet::from_iter(fields.filter(|field| cell(row, field) != cell(other, field)));
             let change = |field: &Field| Change {
                 field: field.clone(),
                 found: other.fields.get(field).cloned(),
                 wanted: row.fields.get(field).cloned(),
             };
-            let changes = Vec::from_iter(fields.into_iter().map(change).filter(|change| change.found != change.wanted));
+            let changes = Vec::from_iter(fields.into_iter().map(change));
             let is_certain = wanted.len() < 2 || !changes.iter().all(|change| change.can_record_a_retry(&constants));
             differences.push(Difference { is_certain, ..self.difference(What::Changed(changes), row) });
         }
@@ -139,6 +145,6 @@ impl Difference {
     pub(super) fn of_input(input: usize) -> Self {
         let mut row = Row::default();
         row.set_inputs(vec![input]);
-        Difference { what: What::Missing, row, is_certain: true }
+        Difference { what: What::Missing, row, digest: 0, is_certain: true }
     }
 }

@@ -3,6 +3,7 @@
 mod baseline;
 mod difference;
 mod numbering;
+mod references;
 mod repeats;
 mod rule;
 mod schedules;

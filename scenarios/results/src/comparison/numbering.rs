@@ -4,7 +4,7 @@
 //! offsets changes each stored position.
 
 use crate::outcome::{Outcome, Receipt};
-use crate::state::{Destination, Field, Row};
+use crate::state::{Destination, Field, FinalState, Kind, Row};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The rows of a run, with their inputs.
@@ -15,7 +15,7 @@ pub(super) type Fields = BTreeMap<Destination, BTreeSet<Field>>;
 const LEAST_NUMBERS: usize = 3;
 
 /// The number at the end of a value, as in `17` and `INV-0017`.
-fn number(value: &[u8]) -> Option<i64> {
+pub(super) fn number(value: &[u8]) -> Option<i64> {
     let start = value.iter().rposition(|byte| !byte.is_ascii_digit()).map_or(0, |index| index + 1);
     str::from_utf8(&value[start..]).ok()?.parse().ok()
 }
@@ -41,6 +41,10 @@ impl Column {
 
     fn distinct(&self) -> BTreeSet<i64> {
         self.0.iter().map(|(number, _)| *number).collect()
+    }
+
+    fn is_unique(&self) -> bool {
+        self.distinct().len() == self.0.len()
     }
 
     fn is_consecutive(&self) -> bool {
@@ -75,44 +79,64 @@ fn add(fields: &mut Fields, (destination, field): (&Destination, &Field)) {
     }
 }
 
-fn may_be_sequence(destination: &Destination, column: &Column) -> bool {
-    !destination.kind.is_append_only() && column.0.len() >= LEAST_NUMBERS && column.is_consecutive()
+/// The fields that only number rows.
+#[derive(Default)]
+pub(crate) struct Sequences {
+    /// The sequences of stores, and all fields that have their numbers.
+    pub(super) fields: Fields,
+    /// The keys that have the last number of a sequence. Such a key can be the sequence's counter, or a total.
+    pub(super) counters: BTreeSet<Destination>,
 }
 
-/// Whether a store has consecutive numbers that the input does not contain.
-pub(super) fn may_have_sequences(rows: &Rows, inputs: &[Row]) -> bool {
-    let given = BTreeSet::from_iter(inputs.iter().flat_map(|row| row.fields.values()));
-    // The input can count from one by chance.
-    let is_own = |destination: &Destination, field: &Field| {
-        rows[destination]
-            .iter()
-            .filter_map(|row| row.fields.get(field))
-            .any(|value| !given.contains(value) || value == "1")
-    };
-    columns(rows)
-        .iter()
-        .any(|((destination, field), column)| may_be_sequence(destination, column) && is_own(destination, field))
+fn is_generated(state: &FinalState, (destination, field): (&Destination, &Field)) -> bool {
+    field.name().is_some_and(|name| state.generated.contains(&(destination.clone(), name.to_owned())))
 }
 
-/// The sequences of stores, and all fields that have their numbers. A sequence begins with the same number in a run
-/// that has only the second half of the input.
-pub(super) fn sequences(whole: &Rows, second_half: &Rows) -> Fields {
-    let (whole, half) = (columns(whole), columns(second_half));
-    let mut fields = Fields::new();
-    for (place, origin) in whole.iter().filter(|((destination, _), column)| may_be_sequence(destination, column)) {
-        let begins_alike = |shorter: &&Column| {
-            shorter.is_consecutive()
-                && shorter.0.len() < origin.0.len()
-                && shorter.distinct().first() == origin.distinct().first()
+/// Upserts leave gaps even without faults, and then only the catalog shows a sequence.
+fn may_be_sequence(state: &FinalState, place: (&Destination, &Field), column: &Column) -> bool {
+    let is_consecutive = column.0.len() >= LEAST_NUMBERS && column.is_consecutive();
+    !place.0.kind.is_append_only() && (is_consecutive || is_generated(state, place) && column.is_unique())
+}
+
+impl Sequences {
+    /// Whether a store has a possible sequence with numbers that the input does not contain.
+    pub(super) fn may_exist(state: &FinalState, rows: &Rows, idle: &Rows, inputs: &[Row]) -> bool {
+        let given = BTreeSet::from_iter(inputs.iter().flat_map(|row| row.fields.values()));
+        // The input can count from one by chance.
+        let is_own = |(destination, field): (&Destination, &Field)| {
+            let mut values = rows[destination].iter().filter_map(|row| row.fields.get(field));
+            values.any(|value| !given.contains(value) || value == "1")
         };
-        let Some(shorter) = half.get(place).filter(begins_alike) else { continue };
-        for (place, column) in &whole {
-            if column.refers_to(origin) && half.get(place).is_some_and(|column| column.refers_to(shorter)) {
-                add(&mut fields, *place);
+        let has_grown = |destination| rows[destination].len() > idle.get(destination).map_or(0, Vec::len);
+        columns(rows)
+            .iter()
+            .any(|(place, column)| may_be_sequence(state, *place, column) && has_grown(place.0) && is_own(*place))
+    }
+
+    /// A sequence begins with the same number in a run that has only the second half of the input.
+    pub(super) fn learn(state: &FinalState, whole: &Rows, second_half: &Rows) -> Self {
+        let (whole, half) = (columns(whole), columns(second_half));
+        let mut sequences = Sequences::default();
+        for (place, origin) in whole.iter().filter(|(place, column)| may_be_sequence(state, **place, column)) {
+            let begins_alike = |shorter: &&Column| {
+                let is_shorter = shorter.is_consecutive() && shorter.0.len() < origin.0.len();
+                shorter.distinct().first() == origin.distinct().first() && (is_shorter || is_generated(state, *place))
+            };
+            let Some(shorter) = half.get(place).filter(begins_alike) else { continue };
+            let has_last = |column: &Column, origin: &Column| {
+                column.0.len() == 1 && column.distinct().last() == origin.distinct().last()
+            };
+            for (place, column) in &whole {
+                let Some(other) = half.get(place) else { continue };
+                if column.refers_to(origin) && other.refers_to(shorter) {
+                    add(&mut sequences.fields, *place);
+                } else if place.0.kind == Kind::Key && has_last(column, origin) && has_last(other, shorter) {
+                    sequences.counters.insert(place.0.clone());
+                }
             }
         }
+        sequences
     }
-    fields
 }
 
 /// What an application has stored about the positions of its input.

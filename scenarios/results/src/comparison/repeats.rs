@@ -1,9 +1,9 @@
 //! Tries to explain the differences of a run, by repeating it without faults.
 
-use super::baseline::{Baseline, Rules, rows_in};
+use super::baseline::{Baseline, rows_in};
 use super::difference::{Difference, Differences, What};
 use super::numbering::Rows;
-use super::rule::{Rule, inputs_in};
+use super::rule::{Rule, Rules, inputs_in};
 use super::schedules::{self, Evidence, Schedule};
 use super::variation::{Experiment, Pace, Variation};
 use crate::outcome::{Attempt, Outcome};
@@ -148,7 +148,12 @@ impl Case<'_> {
         let inputs = schedule.iter().map(|(input, _)| *input);
         let has_own_times = baseline.settings.is_same_result || baseline.runs[0].has_ended_itself;
         let pace = if has_own_times { Pace::Only(inputs.collect()) } else { Pace::Schedule(schedule.clone()) };
-        (self.experiment)(&Variation { seed: 2, read_at: self.run.read_at, ..Variation::of(pace) })
+        (self.experiment)(&Variation {
+            seed: 2,
+            read_at: self.run.read_at,
+            servers: baseline.servers().clone(),
+            ..Variation::of(pace)
+        })
     }
 
     /// The rows of a run without faults on this schedule.
@@ -217,12 +222,13 @@ impl Case<'_> {
         // More runs can show that more fields are volatile.
         let mut rules = rules.clone();
         let mut varying = BTreeSet::new();
-        for (destination, rule) in
-            rules.iter_mut().filter(|(destination, _)| runs.len() > 1 && differences.contains_key(destination))
-        {
+        let differing = BTreeSet::from_iter(differences.keys().filter(|_destination| runs.len() > 1).cloned());
+        for (destination, rule) in rules.iter_mut().filter(|(destination, _)| differing.contains(destination)) {
             let mut widened = rule.clone();
             if widened.widen(&baseline.learn_rule(destination, &Vec::from_iter(&runs))) {
                 *rule = widened;
+            } else if !rule.is_result {
+                differences.remove(destination);
             } else {
                 varying.insert(destination.clone());
             }

@@ -1,10 +1,13 @@
 //! What must be equal in one destination.
 
 use super::difference::{Difference, What};
+use super::numbering::number;
 use super::settings::{Guarantee, Inputs, Settings};
-use super::view::{View, are_equal};
-use crate::state::{Destination, Field, Kind, Row};
+use super::view::{View, are_equal, digest};
+use crate::state::{Destination, Field, Form, Kind, Row};
 use std::collections::{BTreeMap, BTreeSet};
+
+pub(crate) type Rules = BTreeMap<Destination, Rule>;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Rule {
@@ -20,6 +23,10 @@ pub(crate) struct Rule {
     /// The fields that only number the rows.
     numbers: BTreeSet<Field>,
     skips_keyed_rows: bool,
+    /// The input changes these rows. Other rows can differ for reasons of their own, such as the number of starts.
+    pub(crate) is_result: bool,
+    /// The fields whose binary data is volatile, and may have a result inside.
+    pub(crate) opaque: BTreeSet<Field>,
     /// Why equal rows would prove nothing.
     pub(crate) doubt: Option<&'static str>,
 }
@@ -71,27 +78,26 @@ impl Rule {
             has_order: false,
             numbers: numbers.clone(),
             skips_keyed_rows,
+            is_result: false,
+            opaque: BTreeSet::new(),
             doubt: None,
         };
-        rule.has_order = kind.is_append_only()
+        rule.has_order = (kind.is_append_only() || kind == Kind::Key || !numbers.is_empty())
             && rule.all.has_counts
             && are_equal(selected.iter().map(|rows| rule.histories(rows, inputs)));
 
         let has_last_values =
             rule.last.as_ref().is_some_and(|last| last.stable.iter().any(|field| *field != Field::Key));
         let has_distinct_rows = 2 * rule.all.content(&selected[0]).len() > selected[0].len().max(2);
-        let is_opaque = |view: &View, row: &Row| {
-            row.inputs().next().is_none()
-                && row.binary_fields().any(|field| view.volatile.contains(field) && !is_ignored(field))
-        };
         let (view, rows) = rule.last.as_ref().map_or((&rule.all, &runs[0]), |last| (last, &last_rows[0]));
+        let binary = rows
+            .iter()
+            .flat_map(|row| row.binary_fields().filter(|field| !view.compares_value(field, &row.fields[field])));
+        rule.opaque = binary.filter(|field| !is_ignored(field)).cloned().collect();
         let has_all = |inputs_here: &BTreeSet<usize>| inputs_here.len() == inputs.rows.len();
         rule.doubt = match () {
             () if !has_same_inputs && mentions.iter().any(has_all) => {
                 Some("only one of two runs without faults has each input there")
-            }
-            () if rows.iter().any(|row| is_opaque(view, row)) => {
-                Some("its data is binary, and differs between runs without faults")
             }
             () if selected[0].len() < runs[0].len() && !has_last_values => {
                 Some("two runs without faults already differ there")
@@ -120,8 +126,8 @@ impl Rule {
     /// Also leaves out what another rule does, which was learned from more runs. Returns false if that leaves out more
     /// than single fields.
     pub(super) fn widen(&mut self, other: &Rule) -> bool {
-        self.all.ignore(&other.all.volatile);
-        self.last.iter_mut().zip(&other.last).for_each(|(own, other)| own.ignore(&other.volatile));
+        self.all.widen(&other.all);
+        self.last.iter_mut().zip(&other.last).for_each(|(own, other)| own.widen(other));
         self.has_order &= other.has_order;
         other.doubt.is_none()
             && other.all.has_counts >= self.all.has_counts
@@ -131,6 +137,13 @@ impl Rule {
     /// The digests of the rows of each key, in their order. Outside of topics, a row without a key has that of its input.
     fn histories<'a>(&self, rows: &[&'a Row], inputs: &'a Inputs) -> BTreeMap<&'a [u8], Vec<u128>> {
         let mut histories = BTreeMap::<_, Vec<_>>::new();
+        // A table has no order of its own, but its sequence shows in which order the rows were added.
+        let mut rows = rows.to_vec();
+        if !self.kind.is_append_only() && self.kind != Kind::Key {
+            rows.sort_by_cached_key(|row| {
+                Vec::from_iter(self.numbers.iter().filter_map(|field| number(row.fields.get(field)?)))
+            });
+        }
         for row in rows {
             if let Some(subject) = self.subject(row, inputs) {
                 histories.entry(subject).or_default().push(self.all.digest(row));
@@ -162,12 +175,12 @@ impl Rule {
             let mut of_key = Row::default();
             of_key.set_key(subject);
             // Without a key of its own, nothing says that the order of a row matters.
-            Some(Difference { what: What::Reordered, row: of_key, is_certain: key_of(row).is_some() })
+            Some(Difference { what: What::Reordered, row: of_key, digest: 0, is_certain: key_of(row).is_some() })
         };
         wanted.iter().filter_map(difference).collect()
     }
 
-    /// `idle` has the rows of a run without input, which may come any number of times.
+    /// `idle` has the rows of a run without input, which an application may append at each start.
     pub(super) fn compare(
         &self,
         [wanted, found, idle]: [&[&Row]; 3],
@@ -180,17 +193,29 @@ impl Rule {
         let is_exact = guarantee == Some(Guarantee::ExactlyOnce);
         let may_repeat = guarantee.map_or(self.kind.is_append_only(), |guarantee| guarantee == Guarantee::AtLeastOnce);
         let idle = BTreeSet::from_iter(idle.iter().map(|row| self.all.digest(row)));
-        let keys = BTreeSet::from_iter(wanted.iter().filter_map(|row| key_of(row)));
+        // An intermediate total differs from the other rows of its key only in its numbers.
+        let wording = |row: &Row| {
+            digest(row, |field| {
+                field.name().is_some()
+                    && self.all.compares(field)
+                    && (*field == Field::Key || Form::of(&row.fields[field]) == Form::Text)
+            })
+        };
+        let wordings =
+            BTreeSet::from_iter(wanted.iter().filter(|_row| !differences.is_empty()).map(|row| wording(row)));
         let mut copies = BTreeMap::<u128, usize>::new();
         if self.kind == Kind::Topic && self.numbers.is_empty() && !differences.is_empty() {
             all_wanted.iter().for_each(|row| *copies.entry(self.all.digest(row)).or_default() += 1);
         }
-        differences.retain_mut(|Difference { what, row, is_certain }| match what {
-            What::Repeated | What::Added if idle.contains(&self.all.digest(row)) => false,
+        differences.retain_mut(|Difference { what, row, digest, is_certain }| match what {
+            What::Repeated | What::Added if idle.contains(digest) => {
+                *is_certain = false;
+                !self.kind.is_append_only()
+            }
             // Among equal records, a repeat can take the place of a lost one.
             What::Repeated if may_repeat => {
                 *is_certain = false;
-                row.inputs().next().is_none() && copies.get(&self.all.digest(row)).is_some_and(|count| *count > 1)
+                row.inputs().next().is_none() && copies.get(digest).is_some_and(|count| *count > 1)
             }
             What::Added if is_exact && self.all.has_counts => {
                 *is_certain = true;
@@ -198,11 +223,9 @@ impl Rule {
             }
             // A later row replaces it.
             What::Added => {
-                self.last.is_none()
-                    || !key_of(row).is_none_or(|key| keys.contains(key))
-                    || key_of(row).is_none() && self.all.has_counts
+                self.last.is_none() || !wordings.contains(&wording(row)) || key_of(row).is_none() && self.all.has_counts
             }
-            What::Missing | What::Changed(_) | What::Repeated | What::Reordered => true,
+            What::Missing | What::Changed(_) | What::WrongId(..) | What::Repeated | What::Reordered => true,
         });
 
         if self.has_same_inputs {
@@ -229,8 +252,9 @@ impl Rule {
         // The bytes of a binary file can depend on the history of its content.
         let is_binary_file = self.kind == Kind::File && wanted.iter().any(|row| row.binary_fields().next().is_some());
         for difference in &mut differences {
-            difference.is_certain &=
-                self.kind != Kind::ExpiringKey && (!is_binary_file || difference.what == What::Missing);
+            difference.is_certain &= self.is_result
+                && self.kind != Kind::ExpiringKey
+                && (!is_binary_file || difference.what == What::Missing);
         }
         differences
     }

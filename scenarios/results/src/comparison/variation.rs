@@ -1,6 +1,6 @@
 //! How a run without faults differs from the run that the user has described.
 
-use crate::outcome::Outcome;
+use crate::outcome::{Outcome, Servers};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +15,8 @@ pub struct Variation {
     pub pace: Pace,
     /// The state is not read before this time of the run.
     pub read_at: Duration,
+    /// These are read even if no client connects, as happens without input.
+    pub servers: Servers,
 }
 
 /// Which inputs are sent, and when.

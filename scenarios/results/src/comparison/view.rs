@@ -1,6 +1,6 @@
 //! The fields of some rows on which runs without faults agree.
 
-use crate::state::{Field, Row};
+use crate::state::{Field, Form, Row, rounded};
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_seed};
 
@@ -11,10 +11,69 @@ const MAX_STARTS: usize = 3;
 pub(crate) struct View {
     pub(crate) stable: BTreeSet<Field>,
     pub(crate) volatile: BTreeSet<Field>,
+    /// What is still equal in some of the volatile fields.
+    parts: BTreeMap<Field, Part>,
     /// All runs have the same names of fields, so a new name is a difference.
     has_fixed_names: bool,
     /// All runs have the same number of rows. Otherwise they agree only on the set of distinct rows.
     pub(crate) has_counts: bool,
+}
+
+/// What is compared of a volatile field. In any case, the same rows have the field.
+#[derive(Clone, PartialEq, Eq, Debug)]
+enum Part {
+    /// The values of these forms, such as a total in a column that also has times.
+    Forms(BTreeSet<Form>),
+    /// Each number without its last digits.
+    Rounded,
+}
+
+impl Part {
+    fn hash(&self, field: &Field, value: &[u8]) -> u128 {
+        match self {
+            Part::Forms(forms) => hash(field, if forms.contains(&Form::of(value)) { value } else { b"" }),
+            Part::Rounded => hash(field, rounded(value).as_ref().map_or(value, String::as_bytes)),
+        }
+    }
+
+    /// Adds the most of a field to `digests` on which the runs agree.
+    fn learn(field: &Field, runs: &[Vec<&Row>], column: &Column, digests: &mut Digests) -> Option<Part> {
+        let value = |run: usize, row: usize| &runs[run][row].fields[field][..];
+        let cells = |part: &Part| -> Column {
+            let of_run = |(run, cells): (usize, &Vec<(usize, u128)>)| {
+                cells.iter().map(|(row, _)| (*row, part.hash(field, value(run, *row)))).collect()
+            };
+            column.iter().enumerate().map(of_run).collect()
+        };
+        let mut agree = |part: &Part| {
+            let cells = cells(part);
+            digests.toggle(&cells);
+            let agree = digests.agree();
+            digests.toggle(&cells);
+            agree
+        };
+
+        let all_forms = BTreeSet::from_iter(column[0].iter().map(|(row, _)| Form::of(value(0, *row))));
+        let mut forms = BTreeSet::new();
+        let part = if all_forms.contains(&Form::Number) && agree(&Part::Rounded) {
+            Part::Rounded
+        } else if agree(&Part::Forms(BTreeSet::new())) {
+            for form in all_forms.iter().filter(|_form| all_forms.len() > 1) {
+                if agree(&Part::Forms(&forms | &BTreeSet::from([*form]))) {
+                    forms.insert(*form);
+                }
+            }
+            Part::Forms(forms)
+        } else {
+            return None;
+        };
+        // The number of words in a volatile text can vary, and a restart can lose the context of a trace.
+        if part == Part::Forms(BTreeSet::new()) && (field.name().is_none() || field.is_in("header")) {
+            return None;
+        }
+        digests.toggle(&cells(&part));
+        Some(part)
+    }
 }
 
 /// For each run, the index of each row that has a field, and the hash of that cell.
@@ -117,8 +176,17 @@ impl View {
             stable = groups.into_iter().rev().max_by_key(rank).unwrap_or_default();
         }
 
+        let mut digests = no_fields();
+        stable.iter().for_each(|field| digests.toggle(&columns[field]));
+        let volatile = columns
+            .iter()
+            .filter(|(field, _)| !stable.contains(field) && !is_ignored(field) && ***field != Field::Inputs);
+        let parts = volatile
+            .filter_map(|(field, column)| Some(((*field).clone(), Part::learn(field, runs, column, &mut digests)?)));
+
         let is_in_all_runs = |column: &Column| column.iter().all(|cells| !cells.is_empty());
         View {
+            parts: parts.collect(),
             has_fixed_names: columns.iter().all(|(field, column)| field.name().is_none() || is_in_all_runs(column)),
             volatile: columns.into_keys().filter(|field| !stable.contains(field)).cloned().collect(),
             stable,
@@ -133,12 +201,35 @@ impl View {
     pub(super) fn ignore<'a>(&mut self, fields: impl IntoIterator<Item = &'a Field>) {
         for field in fields {
             self.stable.remove(field);
+            self.parts.remove(field);
             self.volatile.insert(field.clone());
         }
     }
 
+    /// Also leaves out what another view does.
+    pub(super) fn widen(&mut self, other: &View) {
+        for field in &other.volatile {
+            self.ignore([field]);
+            self.parts.extend(other.parts.get(field).map(|part| (field.clone(), part.clone())));
+        }
+    }
+
+    /// The hash of what is compared of one value. It is zero if nothing is.
+    pub(super) fn cell(&self, field: &Field, value: &[u8]) -> u128 {
+        if self.compares(field) {
+            hash(field, value)
+        } else {
+            self.parts.get(field).map_or(0, |part| part.hash(field, value))
+        }
+    }
+
+    /// Whether more of this value is compared than that it is there.
+    pub(super) fn compares_value(&self, field: &Field, value: &[u8]) -> bool {
+        ![0, hash(field, b"")].contains(&self.cell(field, value))
+    }
+
     pub(super) fn digest(&self, row: &Row) -> u128 {
-        digest(row, |field| self.compares(field))
+        row.fields.iter().fold(0, |sum, (field, value)| sum ^ self.cell(field, value))
     }
 
     /// The digests of the rows, in a form that does not depend on their order.

@@ -17,11 +17,17 @@ pub struct FinalState {
     pub(crate) unreadable: BTreeMap<String, String>,
     /// The logs, the telemetry and the keys with a short expiry.
     pub(crate) no_results: BTreeSet<Destination>,
+    /// The columns that a database fills from a sequence, as its catalog says.
+    pub(crate) generated: BTreeSet<(Destination, String)>,
 }
 
 impl FinalState {
     pub fn add(&mut self, destination: Destination, rows: impl IntoIterator<Item = Row>) {
         self.rows.entry(destination).or_default().extend(rows);
+    }
+
+    pub fn add_generated(&mut self, table: &Destination, column: &str) {
+        self.generated.insert((table.clone(), column.to_owned()));
     }
 
     /// A value of `None` is a tombstone.
@@ -73,5 +79,6 @@ impl FinalState {
         other.rows.into_iter().for_each(|(destination, rows)| self.add(destination, rows));
         self.unreadable.extend(other.unreadable);
         self.no_results.extend(other.no_results);
+        self.generated.extend(other.generated);
     }
 }

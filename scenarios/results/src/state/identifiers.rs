@@ -1,11 +1,10 @@
 //! The values by which an input is recognized in the rows of an application.
 
-use super::row::{Row, as_text, shown};
+use super::row::{Row, shown};
+use super::value::is_common;
 use aho_corasick::{AhoCorasick, MatchKind};
 use bytes::Bytes;
-use regex_lite::Regex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::LazyLock;
 
 /// The least and the most bytes of an identifier.
 const LENGTHS: std::ops::RangeInclusive<usize> = 5..=200;
@@ -13,10 +12,6 @@ const LENGTHS: std::ops::RangeInclusive<usize> = 5..=200;
 const LEAST_DIGITS: usize = 7;
 /// A field identifies inputs if no more than this many of them have one of its values, on average.
 const MOST_SHARERS: usize = 4;
-
-/// Dates, times since 1970 in seconds or milliseconds, and amounts. An application writes such values of its own.
-static COMMON: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"^(\d{4}-\d\d-\d\d.*|[12]\d{9}(\d{3})?|-?\d*\.\d+)$").expect("it is valid"));
 
 pub struct Identifiers {
     /// Each identifier with the first input that has it.
@@ -32,9 +27,7 @@ fn is_number(text: &[u8]) -> bool {
 
 fn is_distinctive(value: &[u8]) -> bool {
     let is_short_number = is_number(value) && value.len() < LEAST_DIGITS;
-    let is_common = value.first().is_some_and(|first| !first.is_ascii_alphabetic())
-        && as_text(value).is_some_and(|text| COMMON.is_match(text));
-    LENGTHS.contains(&value.len()) && !is_short_number && !is_common
+    LENGTHS.contains(&value.len()) && !is_short_number && !is_common(value)
 }
 
 impl Identifiers {
@@ -60,7 +53,11 @@ impl Identifiers {
             for value in columns.values().flatten() {
                 let is_due = |inputs: &Vec<usize>| match inputs[..] {
                     [_] => true,
-                    _ => is_shared && value.iter().any(u8::is_ascii_digit) && inputs.iter().all(|input| !of_inputs.contains_key(input)),
+                    _ => {
+                        is_shared
+                            && value.iter().any(u8::is_ascii_digit)
+                            && inputs.iter().all(|input| !of_inputs.contains_key(input))
+                    }
                 };
                 let Some(inputs) = holders.get(value).filter(|inputs| is_due(inputs)).cloned() else { continue };
                 holders.remove(value);

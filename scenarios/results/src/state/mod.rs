@@ -6,6 +6,7 @@ mod final_state;
 mod http;
 mod identifiers;
 mod row;
+mod value;
 
 pub use destination::{Destination, Kind};
 pub use files::WrittenFile;
@@ -14,3 +15,4 @@ pub use http::Response;
 pub use identifiers::Identifiers;
 pub use row::Row;
 pub(crate) use row::{Field, shown};
+pub(crate) use value::{Form, is_common, rounded};

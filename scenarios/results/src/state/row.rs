@@ -7,8 +7,6 @@ use std::collections::BTreeMap;
 
 /// The most words of a text that are compared one by one.
 const MAX_WORDS: usize = 200;
-/// A sum of floating-point numbers depends on their order from about this digit on.
-const EXACT_DIGITS: usize = 15;
 /// The length of a UUID in a binary column.
 const UUID_BYTES: usize = 16;
 
@@ -61,14 +59,6 @@ pub(super) fn as_text(value: &[u8]) -> Option<&str> {
         .filter(|text| !text.contains(|letter: char| letter.is_control() && !letter.is_whitespace()))
 }
 
-/// The same text for sums that differ only by the order of their terms.
-fn rounded(text: &str) -> Option<String> {
-    let is_decimal = text.contains('.') && text.bytes().all(|byte| byte.is_ascii_digit() || b".-".contains(&byte));
-    let number: f64 = if is_decimal { text.parse().ok()? } else { return None };
-    let is_exact = text.bytes().filter(u8::is_ascii_digit).count() <= EXACT_DIGITS;
-    Some(if is_exact { number } else { format!("{number:.12e}").parse().ok()? }.to_string())
-}
-
 impl Row {
     /// Adds a value. JSON becomes one field for each of its leaves.
     pub fn add(&mut self, name: &str, value: &[u8]) {
@@ -80,13 +70,12 @@ impl Row {
         {
             return self.add_json(name, &json);
         }
-        self.insert(name, rounded(text).as_deref().unwrap_or(text).as_bytes());
+        self.insert(name, value);
 
         let is_separator = |letter: char| letter.is_whitespace() || ",;|&=<>\"'/()[]{}".contains(letter);
         if text.contains(is_separator) {
             for (index, word) in text.split(is_separator).filter(|word| !word.is_empty()).take(MAX_WORDS).enumerate() {
-                let word = rounded(word).unwrap_or_else(|| word.to_owned());
-                self.fields.insert(Field::Word(name.to_owned(), index), word.into());
+                self.fields.insert(Field::Word(name.to_owned(), index), Bytes::copy_from_slice(word.as_bytes()));
             }
         }
     }

@@ -1,0 +1,102 @@
+//! What holds for generated ids, although their values differ in each run.
+
+use super::difference::{Differences, What};
+use super::numbering::{Fields, Rows, number};
+use super::rule::Rules;
+use crate::state::{Destination, Field, Form, Kind, Row, is_common};
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A shorter random value can equal another one by chance.
+const LEAST_ID_BYTES: usize = 8;
+
+type Place = (Destination, Field);
+
+#[derive(Default)]
+pub(super) struct References {
+    /// Each id in these fields is that of a row in one of the other places. Two sequences can have the same numbers.
+    targets: BTreeMap<Place, Vec<Place>>,
+    /// These fields have another number in each row, and none below this one.
+    sequences: BTreeMap<Place, i64>,
+}
+
+fn cells<'a>(rows: &'a Rows, (destination, field): &'a Place) -> impl Iterator<Item = (&'a Bytes, &'a Row)> {
+    rows.get(destination).into_iter().flatten().filter_map(|row| Some((row.fields.get(field)?, row)))
+}
+
+fn values<'a>(rows: &'a Rows, place: &'a Place) -> BTreeSet<&'a Bytes> {
+    cells(rows, place).map(|(value, _)| value).collect()
+}
+
+fn is_random_id(value: &[u8]) -> bool {
+    let is_date = value.iter().filter(|byte| **byte == b':').count() > 1 || value.contains(&b' ');
+    value.len() >= LEAST_ID_BYTES && Form::of(value) == Form::Other && !is_common(value) && !is_date
+}
+
+impl References {
+    pub(super) fn learn(rules: &Rules, runs: &[Rows; 2], sequences: &Fields) -> Self {
+        let mut ids = Vec::new();
+        for (destination, rule) in
+            rules.iter().filter(|(destination, rule)| rule.is_result && destination.kind != Kind::ExpiringKey)
+        {
+            for field in rule.all.volatile.iter().filter(|field| field.name().is_some()) {
+                let place = (destination.clone(), field.clone());
+                let is_number = sequences.get(destination).is_some_and(|fields| fields.contains(field));
+                if is_number || cells(&runs[0], &place).all(|(value, _)| is_random_id(value)) {
+                    ids.push((place, is_number));
+                }
+            }
+        }
+        let ids = Vec::from_iter(ids.iter().map(|(place, is_number)| {
+            let values = runs.each_ref().map(|rows| values(rows, place));
+            let is_unique = runs.iter().zip(&values).all(|(rows, values)| cells(rows, place).count() == values.len());
+            (place, *is_number, values, is_unique)
+        }));
+
+        let mut references = References::default();
+        for (place, is_number, values, is_unique) in ids.iter().filter(|(_, _, values, _)| !values[0].is_empty()) {
+            // A unique number can refer to a row, or come from a sequence of its own, which has other gaps.
+            if *is_number && *is_unique {
+                let least = values[0].iter().filter_map(|value| number(value)).min();
+                references.sequences.extend(least.map(|least| ((*place).clone(), least.min(1))));
+                continue;
+            }
+            let targets = ids.iter().filter(|(other, _, of_other, is_unique)| {
+                let has_all = values.iter().zip(of_other).all(|(own, of_other)| own.is_subset(of_other));
+                other.0 != place.0 && *is_unique && !other.0.kind.is_append_only() && has_all
+            });
+            let targets = Vec::from_iter(targets.map(|(other, ..)| (*other).clone()));
+            references.targets.extend((!targets.is_empty()).then(|| ((*place).clone(), targets)));
+        }
+        references
+    }
+
+    /// Adds the rows with a wrong id. A repeat of a row may have any id, if the row also occurs with a right one.
+    pub(super) fn check(&self, rules: &Rules, found: &Rows, is_waived: &dyn Fn(&Place) -> bool, all: &mut Differences) {
+        for place in self.targets.keys().chain(self.sequences.keys()).filter(|place| !is_waived(place)) {
+            let (destination, field) = place;
+            let Some(rule) = rules.get(destination) else { continue };
+            let targets = Vec::from_iter(
+                self.targets.get(place).into_iter().flatten().filter(|(other, _)| rules.contains_key(other)),
+            );
+            let known = BTreeSet::from_iter(targets.iter().flat_map(|target| values(found, target)));
+
+            let mut owners = BTreeMap::new();
+            let (right, wrong): (Vec<_>, Vec<_>) =
+                cells(found, place).partition(|(value, row)| match self.sequences.get(place) {
+                    Some(least) => {
+                        number(value).is_some_and(|number| number >= *least)
+                            && *owners.entry(*value).or_insert(rule.all.digest(row)) == rule.all.digest(row)
+                    }
+                    None => targets.is_empty() || known.contains(value),
+                });
+            let right = BTreeSet::from_iter(right.into_iter().map(|(_, row)| rule.all.digest(row)));
+            let wrong = wrong
+                .into_iter()
+                .filter(|(_, row)| !destination.kind.is_append_only() || !right.contains(&rule.all.digest(row)));
+            let differences =
+                wrong.map(|(value, row)| rule.all.difference(What::WrongId(field.clone(), value.clone()), row));
+            all.entry(destination.clone()).or_default().extend(differences);
+        }
+    }
+}
