@@ -152,7 +152,9 @@ impl RunSpec {
                     }
                     Ok(None) => {}
                     Err(why) => {
-                        return unnoticed(&format!("The control run, which withholds one input, has no result: {why}."));
+                        return unnoticed(&format!(
+                            "The control run, which withholds one input, has no result: {why}."
+                        ));
                     }
                 }
             }

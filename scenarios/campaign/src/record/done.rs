@@ -2,8 +2,8 @@
 
 use super::determinism::Compared;
 use checker::{Requirement, RequirementKind, Requirements, Verdict};
-use reports::Unverified::{Diverted, Retries};
 use reports::RunReport;
+use reports::Unverified::{Diverted, Retries};
 use reports::kinds::KNOWN;
 use scenarios_application::verdict::RESULT;
 use scenarios_spec::RunSpec;
@@ -49,7 +49,8 @@ impl Done {
             let is_of_campaign =
                 matches!(listed.kind, RequirementKind::Nemesis | RequirementKind::Fidelity) || listed.name == RESULT;
             // The user needs the run in which a result has differed, to decide whether that is a bug.
-            let is_difference = |waiver: reports::Waiver| [Retries, Diverted].iter().any(|kind| waiver.item(*kind).is_some());
+            let is_difference =
+                |waiver: reports::Waiver| [Retries, Diverted].iter().any(|kind| waiver.item(*kind).is_some());
             let has_differed = !report.run.faults.is_empty() && listed.name.parse().is_ok_and(is_difference);
             listed.required_if(!is_of_campaign || has_differed)
         };

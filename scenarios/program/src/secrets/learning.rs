@@ -39,7 +39,7 @@ pub fn learn_command(words: &[String]) {
 }
 
 /// A random value of this length may be a credential, whatever its name is.
-const LONG_TOKEN: usize = 16;
+const LONG_TOKEN: usize = 12;
 /// Parts of the names of headers and query parameters with credentials, and of those with other random values.
 const CREDENTIALS: [&str; 6] = ["auth", "cookie", "jwt", "session", "signature", "assertion"];
 const HARMLESS: [&str; 9] =
@@ -52,7 +52,7 @@ fn looks_like_token(word: &str) -> bool {
         word.split(|letter: char| !letter.is_ascii_alphanumeric()).max_by_key(|part| part.len()).unwrap_or_default();
     word.len() >= LONG_TOKEN
         && !is_uuid
-        && longest_part.len() >= LONG_TOKEN / 2
+        && longest_part.len() >= 8
         && is_distinctive(longest_part)
         && word.contains(|letter: char| letter.is_ascii_digit())
 }

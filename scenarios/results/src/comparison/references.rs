@@ -81,12 +81,15 @@ impl References {
             );
             let known = BTreeSet::from_iter(targets.iter().flat_map(|target| values(found, target)));
 
+            // The number of a message can come from a counter in memory.
+            let may_restart = destination.kind.is_append_only();
             let mut owners = BTreeMap::new();
             let (right, wrong): (Vec<_>, Vec<_>) =
                 cells(found, place).partition(|(value, row)| match self.sequences.get(place) {
                     Some(least) => {
                         number(value).is_some_and(|number| number >= *least)
-                            && *owners.entry(*value).or_insert(rule.all.digest(row)) == rule.all.digest(row)
+                            && (may_restart
+                                || *owners.entry(*value).or_insert(rule.all.digest(row)) == rule.all.digest(row))
                     }
                     None => targets.is_empty() || known.contains(value),
                 });
