@@ -50,10 +50,6 @@ class Pipeline:
             git(folder, "clone", "-q", self.repository, ".")
         return folder
 
-    def cache(self, folder: Path, paths: list[str]) -> None:
-        for path in paths:
-            copy(folder / path, self.work / "cache" / path)
-
     def run(self, folder, script, may_fail, **variables):
         if sys.argv[1:] and "install.sh" in script:
             variables["PROGRAM"] = Path(sys.argv[1]).resolve()
@@ -85,8 +81,6 @@ def github(pipeline, recipe):
                     goes_on = pipeline.run(folder, step["run"], step.get("continue-on-error"), GITHUB_RUN_NUMBER=7)
                 elif "upload-artifact" in action:
                     copy(folder / given["path"], pipeline.store / given["name"])
-                elif "cache/save" in action:
-                    pipeline.cache(folder, [given["path"]])
                 elif "pattern" in given:
                     for artifact in pipeline.store.glob(given["pattern"]):
                         copy(artifact, folder / given["path"] / artifact.name)
@@ -102,7 +96,6 @@ def gitlab(pipeline, recipe):
             variables = {"CI_PIPELINE_IID": 7, "CI_NODE_INDEX": number, "CI_NODE_TOTAL": len(folders)}
             pipeline.run(folder, "\n".join(job["script"]), job.get("allow_failure"), **variables)
         for folder in folders:
-            pipeline.cache(folder, job.get("cache", {}).get("paths", []))
             for path in job["artifacts"]["paths"]:
                 copy(folder / path, pipeline.store / path)
 
@@ -114,7 +107,6 @@ def buildkite(pipeline, recipe):
             folder, script = pipeline.job(), AGENT + "\n".join(job["commands"])
             variables = {"BUILDKITE_PARALLEL_JOB": index, "BUILDKITE_PARALLEL_JOB_COUNT": count}
             pipeline.run(folder, script, job.get("soft_fail"), BUILDKITE_BUILD_NUMBER=7, **variables)
-            pipeline.cache(folder, job.get("cache", {}).get("paths", []))
             copy(folder / path, pipeline.store / path)
 
 
@@ -129,7 +121,7 @@ def main():
                 assert pipeline.is_green == passes == (not failures), (name, scenario, failures)
                 assert all("--seed" in text for text in failures), failures
                 assert list(report.glob("campaign-*.html")) and list(report.glob("*/report.html")), name
-                assert list(Path(work).glob("cache/corpus/kept-*.toml")), name
+                assert list(pipeline.store.glob("search/campaign-*.html")), name
                 print(f"ok   {name} with {scenario}", flush=True)
 
 

@@ -33,13 +33,11 @@ steps:
       - kafka-trial/bin/trial merge results --ci-build-id "$BUILDKITE_BUILD_NUMBER" --out report --format junit > report/junit.xml
     artifact_paths: report/**/*
 
-  # Generated scenarios. The corpus keeps the rare ones. Add `--config server.properties` to test your settings.
+  # Generated scenarios. Add `--config server.properties` to test your settings.
   - key: search
     depends_on: install
     timeout_in_minutes: 90
-    # This is a cache volume of hosted agents. On your own agents, give --corpus a folder outside the checkout.
-    cache: { paths: [corpus] }
     commands:
       - buildkite-agent artifact download 'kafka-trial/*' . && chmod +x kafka-trial/bin/trial
-      - kafka-trial/bin/trial explore --swarm --corpus corpus --runs "$SEEDS" --campaign "$BUILDKITE_BUILD_NUMBER" --out search
+      - kafka-trial/bin/trial explore --swarm --runs "$SEEDS" --campaign "$BUILDKITE_BUILD_NUMBER" --out search
     artifact_paths: search/**/*

@@ -65,7 +65,7 @@ jobs:
         if: always()
         with: { name: report, path: report }
 
-  # Generated scenarios. The corpus keeps the rare ones. Add `--config server.properties` to test your settings.
+  # Generated scenarios. Add `--config server.properties` to test your settings.
   search:
     needs: install
     runs-on: ubuntu-latest
@@ -74,13 +74,8 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v7
         with: { name: trial, path: kafka-trial }
-      - uses: actions/cache/restore@v5
-        with: { path: corpus, key: "corpus-${{ github.run_id }}", restore-keys: corpus- }
       - run: chmod +x kafka-trial/bin/trial
-      - run: kafka-trial/bin/trial explore --swarm --corpus corpus --runs "$SEEDS" --campaign "$GITHUB_RUN_NUMBER" --out search --format github
-      - uses: actions/cache/save@v5
-        if: always()
-        with: { path: corpus, key: "corpus-${{ github.run_id }}" }
+      - run: kafka-trial/bin/trial explore --swarm --runs "$SEEDS" --campaign "$GITHUB_RUN_NUMBER" --out search --format github
       - uses: actions/upload-artifact@v6
         if: always()
         with: { name: search, path: search }

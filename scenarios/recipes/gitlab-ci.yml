@@ -40,15 +40,14 @@ merge:
       junit: report/junit.xml
     paths: [report]
 
-# Generated scenarios. The corpus keeps the rare ones. Add `--config server.properties` to test your settings.
+# Generated scenarios. Add `--config server.properties` to test your settings.
 search:
   image: rust:1
   needs: [install-trial]
   timeout: 90m
   variables: { SEEDS: "2000" }
-  cache: { key: corpus, paths: [corpus], when: always }
   script:
-    - kafka-trial/bin/trial explore --swarm --corpus corpus --runs "$SEEDS" --campaign "$CI_PIPELINE_IID" --out search
+    - kafka-trial/bin/trial explore --swarm --runs "$SEEDS" --campaign "$CI_PIPELINE_IID" --out search
   artifacts:
     when: always
     paths: [search]

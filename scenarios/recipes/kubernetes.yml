@@ -30,7 +30,7 @@ spec:
       containers:
         - name: trial
           image: YOUR-IMAGE
-          command: [trial, explore, --swarm, --corpus, /results/corpus, --runs, "20000", --campaign, "1", --shard, auto, --out, /results/1]
+          command: [trial, explore, --swarm, --runs, "20000", --campaign, "1", --shard, auto, --out, /results/1]
           env:
             # The same as `completions`: Kubernetes provides only the index.
             - { name: TRIAL_SHARDS, value: "8" }

@@ -2,7 +2,7 @@
 # Runs a campaign as a Slurm job array, and merges its shards. The exit code is that of `trial merge`.
 #
 #   slurm.sh SHARDS DIR [--hunt] [ARGUMENTS OF trial explore OR trial hunt]
-#   slurm.sh 64 results --swarm --corpus corpus --time 45m --campaign 7
+#   slurm.sh 64 results --swarm --time 45m --campaign 7
 #   slurm.sh 8 results --hunt --time 20m --copies in:out --expect exactly-once -- python app.py
 #
 # All nodes must see DIR and the same `trial`. CPUS sets the cores of a shard; SBATCH_PARTITION, SBATCH_TIMELIMIT and Slurm's other

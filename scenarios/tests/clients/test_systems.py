@@ -70,11 +70,10 @@ def test_the_assertions_of_an_sdk_are_judged(folder, language):
 
 
 @pytest.mark.long
-def test_a_hunt_keeps_the_faults_of_its_runs_and_counts_what_the_application_has_reached(folder):
+def test_a_hunt_counts_what_the_application_has_reached(folder):
     command = ["--feed", "in", "--records", 200, *TOTALS[2:], "counts"]
-    for campaign, seeds in (1, 1), (2, 3):
-        code, found, _ = trial(folder, "hunt", "--corpus", "kept", "--campaign", campaign, "--runs", seeds, *command)
-        assert code == 0 and list(folder.glob("kept/kept-*.toml")), found["failures"]
+    code, found, _ = trial(folder, "hunt", "--campaign", 2, "--runs", 3, *command)
+    assert code == 0, found["failures"]
     assert [one["signals"] for one in found["reach"]["features"] if one["feature"] == "application"] == [2], "both assertions have held"
 
 

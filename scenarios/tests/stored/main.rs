@@ -415,12 +415,12 @@ fn an_accept_file_still_tolerates_its_failures() {
     }
 }
 
-/// A merge leaves out each file that it cannot read.
 #[test]
-fn a_corpus_keeps_its_scenarios() {
+fn a_corpus_runs_as_a_folder_of_scenarios() {
     for dir in unpacked_with(5.., "corpus") {
-        exits_with(dir.path(), "merge corpus --corpus new", &[0]);
-        assert_kept("the corpus", &stems(&dir.path().join("corpus")), &stems(&dir.path().join("new")));
+        let files = stems(&dir.path().join("corpus")).len();
+        let found = trial_json(dir.path(), &format!("explore corpus --runs {files} --no-shrink"), 0);
+        assert_eq!(found["verdicts"]["pass"], files, "{found}");
     }
 }
 

@@ -218,10 +218,6 @@ def cures(release: Release) -> None:
     release.store_shards("cures-", 0, "explain", "runs/leader-change", "--cures", "--runs", "2")
 
 
-def corpus(release: Release) -> None:
-    release.run("explore", "--swarm", "--runs", "1", "--no-shrink", "--corpus", "corpus")
-
-
 def link(release: Release) -> None:
     """Stores a link to the second part of a challenge, with a moment and a view."""
     cut = {"at": "3s", "partition": {"groups": [["broker-1"], ["rest"]], "for": "8s"}}
@@ -245,7 +241,7 @@ def link(release: Release) -> None:
 
 
 RUNS = [histories, runs, kafka, applications, containers, bundle]
-CAMPAIGNS = [shards, assumptions, generated, cures, corpus]
+CAMPAIGNS = [shards, assumptions, generated, cures]
 SAMPLES = {store.__name__: store for store in (catalog, *RUNS, *CAMPAIGNS, link)}
 
 

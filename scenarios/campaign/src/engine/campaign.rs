@@ -8,7 +8,7 @@ use super::{Keeping, Output, Results, Source, Summary, interruption, out_folder,
 use crate::baseline::KnownFailures;
 use crate::plan::{EmptyShard, Failures, FirstRun, Identity, Plan, WorstRuns};
 use crate::record::Record;
-use checker::{RequirementKind, Requirements};
+use checker::Requirements;
 use reports::text::counted;
 use scenarios_program::{Error, Result};
 use scenarios_runner::clock::real_time;
@@ -119,14 +119,7 @@ impl Campaign {
                 WorstRuns::Discarded => {}
             }
         }
-        match self.source.finish() {
-            Ok(sentence) => report.remarks.extend(sentence),
-            Err(error) => {
-                let reason = format!("The corpus could not be saved: {error}");
-                report.require([RequirementKind::Runs.missing("corpus", &reason)]);
-                errors.push(Error::Machine(format!("cannot save the corpus: {error}")));
-            }
-        }
+        self.source.finish();
 
         let page = self.folder(&plan).map(|dir| dir.join(plan.page_name()));
         let requirements = results.publish(report, page.as_deref(), self.options.output, &mut errors);

@@ -85,11 +85,6 @@ pub trait Source: Send + Sync {
         keeping.save_and_shrink(failure, &spec).map(|()| None)
     }
 
-    /// Saves what the source has learned, and returns a sentence about that.
-    ///
-    /// # Errors
-    /// The corpus cannot be written.
-    fn finish(&self) -> io::Result<Option<String>> {
-        Ok(None)
-    }
+    /// Saves what the source has learned for later campaigns.
+    fn finish(&self) {}
 }

@@ -64,7 +64,7 @@ fn every_run_belongs_to_exactly_one_shard() {
 
 #[test]
 fn a_shard_of_a_hunt_can_have_a_fault_free_run_in_the_place_of_another() {
-    let hunt = Identity { kind: Kind::Hunt { has_corpus: false }, ..plan(10, (1, 2)).identity() };
+    let hunt = Identity { kind: Kind::Hunt, ..plan(10, (1, 2)).identity() };
     let allows = |plan: &Identity, seed_index| plan.allows_seed(3, seed_of(7, seed_index));
     assert_eq!([3, 0, 5].map(|index| allows(&hunt, index)), [true, true, false]);
     assert!(!allows(&plan(10, (1, 2)).identity(), 0));
@@ -100,23 +100,22 @@ fn a_time_limit_excuses_neither_a_planned_run_nor_a_selected_scenario() {
 
 #[test]
 fn a_hunt_with_a_time_limit_needs_the_runs_that_try_each_kind_of_fault() {
-    let hunt = |has_corpus, shard| Identity {
+    let hunt = |shard| Identity {
         runs: None,
         scenarios: vec!["hunt".to_owned()],
-        kind: Kind::Hunt { has_corpus },
+        kind: Kind::Hunt,
         ..plan(0, shard).identity()
     };
-    let whole = hunt(false, (0, 1));
+    let whole = hunt((0, 1));
     let gaps = gaps_after(&whole, 0..=3);
     assert!(gaps.contains("after 3 of the 50 runs") && gaps.contains("such as kill-command. Raise --time"), "{gaps}");
     assert_eq!(gaps_after(&whole, 0..=50), "");
 
     // In a merge, a fast shard does not make up for a slow one.
     assert!(gaps_after(&whole, (0..500).filter(|k| k % 2 == 0 || *k < 49)).contains("after 49 of the 50 runs"));
-    assert!(gaps_after(&hunt(false, (0, 2)), (0..50).step_by(2)).contains("after 24 of the 25 runs"));
-    assert_eq!(gaps_after(&hunt(false, (0, 2)), (0..=50).step_by(2)), "");
+    assert!(gaps_after(&hunt((0, 2)), (0..50).step_by(2)).contains("after 24 of the 25 runs"));
+    assert_eq!(gaps_after(&hunt((0, 2)), (0..=50).step_by(2)), "");
 
-    assert!(gaps_after(&hunt(true, (0, 1)), 0..100).contains("after 99 of the 100 runs"));
     assert_eq!(gaps_after(&Identity { runs: Some(4), ..whole }, 0..=3), "");
 }
 

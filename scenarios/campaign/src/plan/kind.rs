@@ -12,7 +12,7 @@ pub const HUNT_RUNS: u64 = 50;
 #[serde(from = "KindInHeader", into = "KindInHeader")]
 pub enum Kind {
     Explore,
-    Hunt { has_corpus: bool },
+    Hunt,
     Verify(Demands),
     Fixes(TestedFixes),
     Mutants(Box<Selection>),
@@ -118,7 +118,7 @@ impl Kind {
                 finished_shard: FinishedShard::Repeated,
                 page: Page::Numbered,
             },
-            Kind::Hunt { .. } => Properties {
+            Kind::Hunt => Properties {
                 command: "hunt",
                 first_run: FirstRun::Precondition,
                 faults: Faults::AimedAtApplication,
@@ -168,9 +168,7 @@ impl Kind {
     /// The number of runs that try each kind of fault, with the fault-free run. `None` if no schedule takes turns.
     pub(crate) fn runs_for_all_faults(&self) -> Option<u64> {
         match self {
-            Kind::Hunt { has_corpus: false } => Some(1 + HUNT_RUNS),
-            // Only every second run takes the next turn of the schedule.
-            Kind::Hunt { has_corpus: true } => Some(1 + 2 * HUNT_RUNS),
+            Kind::Hunt => Some(1 + HUNT_RUNS),
             Kind::Explore | Kind::Verify(_) | Kind::Fixes(_) | Kind::Mutants(_) => None,
         }
     }
@@ -178,7 +176,7 @@ impl Kind {
     pub(crate) fn demands(&self) -> Option<&Demands> {
         match self {
             Kind::Verify(demands) => Some(demands),
-            Kind::Explore | Kind::Hunt { .. } | Kind::Fixes(_) | Kind::Mutants(_) => None,
+            Kind::Explore | Kind::Hunt | Kind::Fixes(_) | Kind::Mutants(_) => None,
         }
     }
 }
@@ -189,8 +187,6 @@ impl Kind {
 struct KindInHeader {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_hunt: bool,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    has_corpus: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     demands: Option<Demands>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -200,8 +196,8 @@ struct KindInHeader {
 }
 
 impl From<KindInHeader> for Kind {
-    fn from(KindInHeader { is_hunt, has_corpus, demands, fixes, mutants }: KindInHeader) -> Self {
-        let hunt = is_hunt.then_some(Kind::Hunt { has_corpus });
+    fn from(KindInHeader { is_hunt, demands, fixes, mutants }: KindInHeader) -> Self {
+        let hunt = is_hunt.then_some(Kind::Hunt);
         hunt.or(demands.map(Kind::Verify))
             .or(fixes.map(Kind::Fixes))
             .or(mutants.map(Kind::Mutants))
@@ -214,7 +210,7 @@ impl From<Kind> for KindInHeader {
         let none = KindInHeader::default();
         match kind {
             Kind::Explore => none,
-            Kind::Hunt { has_corpus } => KindInHeader { is_hunt: true, has_corpus, ..none },
+            Kind::Hunt => KindInHeader { is_hunt: true, ..none },
             Kind::Verify(demands) => KindInHeader { demands: Some(demands), ..none },
             Kind::Fixes(fixes) => KindInHeader { fixes: Some(fixes), ..none },
             Kind::Mutants(selection) => KindInHeader { mutants: Some(selection), ..none },

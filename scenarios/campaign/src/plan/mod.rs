@@ -190,7 +190,7 @@ impl Identity {
             Kind::Fixes(tested) if round == 0 => seed == tested.first_seed,
             Kind::Explore | Kind::Fixes(_) => seed == planned,
             // If the application fails at another input rate without any fault, that run takes the place of run `k`.
-            Kind::Hunt { .. } => seed == planned || seed == seed_of(self.campaign, 0),
+            Kind::Hunt => seed == planned || seed == seed_of(self.campaign, 0),
             // An inconclusive run gets another seed.
             Kind::Verify(_) => true,
             // The control runs decide which scenario a mutant gets first, and with it the seed.

@@ -131,7 +131,7 @@ pub struct Record {
     pub(crate) mutant: Option<mutant::Outcome>,
 }
 
-/// The scenario of a run that no seed generates again, because it came from a corpus or from a hunt.
+/// The scenario of a run that no seed generates again, such as a run of a hunt.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct VariantFile {
     pub text: String,

@@ -1,6 +1,5 @@
 //! The kinds of campaign. Each is a [`Source`](crate::engine::Source) of runs for the engine.
 
-pub mod corpus;
 pub mod crash_points;
 pub(crate) mod fixes;
 pub mod hunt;

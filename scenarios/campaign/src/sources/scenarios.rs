@@ -14,7 +14,7 @@ pub struct Scenarios {
 }
 
 /// `20 runs over 2 scenarios`
-pub(crate) fn describe(plan: &Plan) -> String {
+fn describe(plan: &Plan) -> String {
     let runs = plan.own_runs().map_or_else(|| "runs".to_owned(), |runs| counted(runs, "run"));
     match &plan.scenarios[..] {
         [only] if only.has_only_storms() => format!("{runs} of generated stress scenarios"),

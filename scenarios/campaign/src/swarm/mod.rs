@@ -32,7 +32,6 @@ mod cluster;
 pub(crate) mod faults;
 mod features;
 mod grammar;
-mod mutations;
 mod other_brokers;
 mod random;
 mod safety;
@@ -44,19 +43,15 @@ mod themes;
 mod user_settings;
 mod workloads;
 
-use faults::edge_cases::{CORNERS, Corner};
-pub(crate) use mutations::{vary, without_story};
+use faults::edge_cases::Corner;
 pub(crate) use random::Dice;
 use safety::Safety;
 use scenarios_file::{Allowed, DiskModel, Loaded, Scenario, SimDuration};
-pub(crate) use software::adapt;
 pub use software::{can_keep, draw_for};
 use themes::Theme;
 
 /// The name of every drawn scenario, also on the command line.
 pub const NAME: &str = Scenario::SWARM;
-/// The name of a scenario that comes from a corpus, so that its seed alone does not draw it.
-pub(crate) const VARIANT: &str = Scenario::VARIANT;
 
 /// The share of mixed draws with at most one fault, in percent. Each further fault would start the judge's time limits again.
 const CALM_CHANCE: u64 = 15;
@@ -64,8 +59,6 @@ const CALM_CHANCE: u64 = 15;
 const MAX_WORK: u64 = 300_000;
 /// The work budget of a generated scenario of over a minute, whose ordinary traffic can use up [`MAX_WORK`].
 const LONG_WORK: u64 = 3 * MAX_WORK;
-/// The distance between the corners of two turns: a prime, so that they reach all, and neighbors have other themes.
-const STRIDE: usize = 1009;
 
 /// Returns the scenario of this seed, which is also the seed of its run.
 #[must_use]
@@ -77,12 +70,6 @@ pub fn draw(seed: u64) -> Scenario {
 fn draw_features(seed: u64) -> Scenario {
     let theme = theme_of(seed);
     draw_with(seed, theme, theme.and_then(|theme| Corner::draw(theme, &mut Dice::new(seed, "corner"))))
-}
-
-/// Consecutive turns go through all [`corners`].
-pub(crate) fn draw_corner(turn: usize, seed: u64) -> Scenario {
-    let corner = &CORNERS[turn % CORNERS.len() * STRIDE % CORNERS.len()];
-    draw_with(seed, Some(corner.theme), Some(corner))
 }
 
 fn theme_of(seed: u64) -> Option<&'static Theme> {

@@ -42,8 +42,8 @@ fn attempt(software: &Software, kept: &Config, seed: u64, must_be_small: bool) -
     (!must_be_small || is_small(&draw) && has_short_end(&draw) && requests_of(&draw) <= SMALL_REQUESTS).then_some(draw)
 }
 
-/// Fits a draw or a variant to a broker and to the `kept` settings. `None` if it cannot run with them.
-pub(crate) fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed: u64) -> Option<Scenario> {
+/// Fits a draw to a broker and to the `kept` settings. `None` if it cannot run with them.
+fn adapt(software: &Software, kept: &Config, mut draw: Scenario, seed: u64) -> Option<Scenario> {
     // A follower of Apache Kafka may learn a high watermark only with the next record.
     if software.derives_facts() {
         draw.cluster.config.retain(|key, value| key != IDLE_INTERVAL || *value != ConfigValue::Integer(0));

@@ -1,6 +1,5 @@
 //! Turns arguments, and the files that they name, into scenarios, settings and applications.
 
-pub(crate) mod corpus;
 pub(crate) mod folders;
 pub(crate) mod input_kind;
 pub(crate) mod input_records;

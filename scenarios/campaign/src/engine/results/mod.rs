@@ -52,7 +52,7 @@ impl Results {
     pub(crate) fn new(plan: Identity, out: &Path) -> Self {
         Results {
             analysis: match &plan.kind {
-                Kind::Explore | Kind::Hunt { .. } => Analysis::SummaryOnly,
+                Kind::Explore | Kind::Hunt => Analysis::SummaryOnly,
                 Kind::Verify(demands) => Analysis::Verification(Parts::new(demands.clone()).into()),
                 Kind::Fixes(tested) => Analysis::Fixes(FixRuns::new(tested.fixes.clone())),
                 Kind::Mutants(selection) => Analysis::Mutants(selection.clone(), mutants::Results::default()),

@@ -13,7 +13,6 @@ mod topic_growth;
 
 pub use source::Hunt;
 
-use super::corpus::Guide;
 use crate::baseline::KnownFailures;
 use crate::record::{Done, Ending, Record};
 use crate::swarm::faults::last_replica::{self, Weakness};
@@ -50,8 +49,6 @@ pub struct Hunter {
     pub signal: Arc<AtomicUsize>,
     /// The real time after which a failure is not reduced any further.
     pub deadline: Duration,
-    /// With `--corpus`.
-    pub guide: Option<Arc<Guide>>,
     pub known_failures: KnownFailures,
 }
 
@@ -142,19 +139,6 @@ impl Hunter {
             action => matches!(action, Action::SkipTime(_) | Action::Rebalance(_)),
         };
         is_fatal || self.may_restart && self.outage_of(step).is_some_and(|time| !time.is_zero())
-    }
-
-    /// Names all that decides which faults are valid. The code of the application is not a part of it, so a corpus outlives its changes.
-    pub fn purpose(&self) -> String {
-        let mut parts = vec![self.base.scenario.to_toml(), self.may_restart.to_string(), self.guests().to_string()];
-        parts.extend(
-            [self.base.scenario.cluster.software.has_upgrade(), self.may_delay_threads].map(|flag| flag.to_string()),
-        );
-        parts.extend((!self.may_shape_input).then(|| "plain input".to_owned()));
-        if let ClientSpec::Simulated(application) = &self.base.clients {
-            parts.extend(application.deployment.members.iter().filter_map(|member| member.service.clone()));
-        }
-        format!("hunt {:016x}", xxhash_rust::xxh3::xxh3_64(parts.join("\n").as_bytes()))
     }
 
     /// The run with these faults only. Its command names the scenario in its folder.

@@ -8,7 +8,7 @@ use scenarios_spec::RunSpec;
 use std::collections::BTreeSet;
 
 /// The names of the parts of `own` that a run has exercised. The steps of a run with faults begin with the schedule of
-/// `own`, unless a corpus has supplied them.
+/// `own`, unless the run may lose a page cache.
 pub(super) fn exercised(own: &Scenario, spec: &RunSpec, record: &Record) -> BTreeSet<String> {
     let schedule = scenarios_runner::phases::schedule(own, spec.seed);
     let pairs = schedule.steps.iter().zip(&spec.scenario.steps).enumerate();

@@ -8,22 +8,17 @@ use super::{Attempt, DURATION, Hunter};
 use crate::engine::{Failure, Keeping, Reduction, Source};
 use crate::plan::{Identity, Kind, declared, seed_of};
 use crate::record::{Record, VariantFile};
-use crate::sources::corpus::Choice;
 use broker_types::lean::LeanMap;
 use broker_wire::ApiKey;
 use reports::NoteKind::NotSearched;
 use scenarios_application::Finished;
-use scenarios_file::{Action, ClientKind, NoArguments, Scenario, Step, Trigger};
+use scenarios_file::{Action, NoArguments, Scenario, Step, Trigger};
 use scenarios_program::{Error, Result};
 use scenarios_runner::phases::{BUG_OF_TRIAL, Options};
 use scenarios_spec::{ClientSpec, RunSpec};
 use scenarios_system::Role;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
-
-/// A kept run with this many drawn faults gets no further ones.
-const MAX_VARIED_STEPS: usize = 6;
 
 const SPARED: &str =
     "No fault was aimed at the fetch of committed offsets, because librdkafka can hang after that (its issue 5586).";
@@ -35,12 +30,11 @@ pub struct Hunt {
     tries: u64,
     /// Run 0 decides what these are.
     faulty_runs: OnceLock<FaultyRuns>,
-    resumed: Arc<Mutex<BTreeMap<u64, Scenario>>>,
 }
 
 impl Hunt {
     pub fn new(hunter: Hunter, tries: u64) -> Self {
-        Hunt { hunter, tries, faulty_runs: OnceLock::new(), resumed: Arc::default() }
+        Hunt { hunter, tries, faulty_runs: OnceLock::new() }
     }
 
     fn faulty_runs(&self) -> &FaultyRuns {
@@ -59,15 +53,15 @@ impl Source for Hunt {
     }
 
     fn identify(&self, plan: &mut Identity) {
-        plan.kind = Kind::Hunt { has_corpus: self.hunter.guide.is_some() };
+        plan.kind = Kind::Hunt;
         plan.declared = declared::of(&self.hunter.base.scenario);
     }
 
     fn arguments(&self) -> String {
-        let Hunter { base, may_restart, may_shape_input, may_delay_threads, guide, .. } = &self.hunter;
+        let Hunter { base, may_restart, may_shape_input, may_delay_threads, .. } = &self.hunter;
         // The path of their Kafka may differ between shards.
         let (_, arguments) = RunSpec { scenario: Scenario::default(), ..base.clone() }.command_around_name();
-        format!("{may_restart} {may_shape_input} {may_delay_threads} {} {arguments}", guide.is_some())
+        format!("{may_restart} {may_shape_input} {may_delay_threads} {arguments}")
     }
 
     fn clients(&self) -> ClientSpec {
@@ -83,15 +77,8 @@ impl Source for Hunt {
             run.report.notes.requirements.add(unnoticed);
             run.report.conclude();
         }
-        self.faulty_runs.get_or_init(|| FaultyRuns::new(self.hunter.clone(), &run, self.resumed.clone()));
+        self.faulty_runs.get_or_init(|| FaultyRuns::new(self.hunter.clone(), &run));
         Ok(Some((spec, run)))
-    }
-
-    fn resume(&self, record: &Record) {
-        let parse = |file: &VariantFile| scenarios_file::parse_for(ClientKind::Outside, "shard", &file.text).ok();
-        let file = record.problem.as_ref().and(record.file.as_ref());
-        lock(&self.resumed).extend(file.and_then(parse).map(|scenario| (record.k, scenario)));
-        self.hunter.guide.iter().for_each(|guide| guide.ended(record, None));
     }
 
     fn complete(&self, record: &mut Record, spec: &RunSpec, run: Option<Finished>) {
@@ -101,10 +88,6 @@ impl Source for Hunt {
     fn keep(&self, failure: &Failure, keeping: &Keeping<'_>) -> Result<Option<Reduction>> {
         // The machine can have failed in run 0 of a resumed shard.
         self.faulty_runs.get().map(|runs| runs.shrink(failure, self.tries, keeping)).transpose()
-    }
-
-    fn finish(&self) -> std::io::Result<Option<String>> {
-        self.hunter.guide.as_ref().map(|guide| guide.finish()).transpose()
     }
 }
 
@@ -191,8 +174,6 @@ pub(super) struct FaultyRuns {
     /// Run 0 has started a JVM, and the agent is there.
     delays_threads: bool,
     unsearched: Vec<reports::Note>,
-    /// For each failing run of a resumed shard, its scenario. The corpus that chose it has changed since.
-    resumed: Arc<Mutex<BTreeMap<u64, Scenario>>>,
     /// For each kind of failure, the run of this process with the fewest faults.
     failed: Mutex<LeanMap<String, Attempt>>,
 }
@@ -204,7 +185,7 @@ impl FaultyRuns {
         lane.subject().as_ref().or(self.lanes[0].subject().as_ref()).ok()?.as_ref()
     }
 
-    fn new(mut hunter: Hunter, without_faults: &Finished, resumed: Arc<Mutex<BTreeMap<u64, Scenario>>>) -> Self {
+    fn new(mut hunter: Hunter, without_faults: &Finished) -> Self {
         // A run that has failed may have had no chance to commit.
         if without_faults.report.verdict_as_simulated() == checker::Verdict::Pass {
             hunter.add_groups_without_commits(&without_faults.profile.groups_without_commits);
@@ -232,14 +213,7 @@ impl FaultyRuns {
         let lane = |hunter, subject| Lane { hunter, subject, unreported: Mutex::default() };
         let mut lanes = vec![lane(hunter, Ok(Some(subject)).into())];
         lanes.extend(others.into_iter().flatten().map(|hunter| lane(hunter, OnceLock::new())));
-        FaultyRuns {
-            lanes,
-            kinds,
-            delays_threads: has_java && lack.is_none(),
-            unsearched,
-            resumed,
-            failed: Mutex::default(),
-        }
+        FaultyRuns { lanes, kinds, delays_threads: has_java && lack.is_none(), unsearched, failed: Mutex::default() }
     }
 
     fn lane_of(&self, scenario: &Scenario) -> &Lane {
@@ -249,21 +223,6 @@ impl FaultyRuns {
     /// The one with the traffic of this run.
     pub(super) fn hunter_of(&self, spec: &RunSpec) -> &Hunter {
         &self.lane_of(&spec.scenario).hunter
-    }
-
-    /// Adds an episode to most kept runs, but none that needs further restarts or time, or that may lose a second page cache.
-    fn vary(&self, kept: Scenario, seed: u64) -> RunSpec {
-        let lane @ Lane { hunter, .. } = self.lane_of(&kept);
-        let Some(subject) = self.subject_for(lane) else { return lane.without_faults() };
-        let mut steps = kept.steps;
-        let more = schedule::steps(seed, seed >> 32, subject);
-
-        let loses_pages = steps.iter().chain(&more).any(is_power_loss);
-        let has_room = steps.len() < hunter.base.scenario.steps.len() + MAX_VARIED_STEPS;
-        if has_room && !loses_pages && !more.iter().any(|step| hunter.may_end_command(step)) {
-            steps.extend(more.into_iter().map(|step| Step { required: false, ..step }));
-        }
-        hunter.spec(seed, steps)
     }
 
     /// The whole run that shows a failure. `None` if it has crashed or hung, or if its seed gives another result now.
@@ -291,17 +250,8 @@ impl FaultyRuns {
         if k == 0 {
             return hunter.spec(seed, Vec::new());
         }
-        if let Some(stored) = lock(&self.resumed).get(&k) {
-            return self.lane_of(stored).hunter.spec(stored.run.seed.unwrap_or(seed), stored.steps.clone());
-        }
-        let turn = match hunter.guide.as_ref().map(|guide| guide.choose(k)) {
-            Some(Choice::Vary(entry)) => return self.vary(entry.scenario(), seed),
-            Some(Choice::Blind(nth)) => nth.saturating_sub(1),
-            // A hunt has no starting points.
-            Some(Choice::Start(_)) => seed >> 32,
-            None => k - 1,
-        };
 
+        let turn = k - 1;
         let lane = &self.lanes[schedule::traffic(turn, self.lanes.len())];
         let Some(subject) = self.subject_for(lane) else { return lane.without_faults() };
 
@@ -361,7 +311,6 @@ impl FaultyRuns {
             record.notes.push(NotSearched.note(text));
         }
         record.drawn_faults = Some(spec.scenario.steps.len());
-        hunter.guide.iter().for_each(|guide| guide.ended(record, Some(&spec.scenario)));
 
         let Some((problem, run)) = record.problem.as_ref().zip(run) else { return };
         let mut failed = lock(&self.failed);

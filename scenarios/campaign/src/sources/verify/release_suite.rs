@@ -13,7 +13,6 @@ use crate::engine::Source;
 use crate::plan::{Demands, Identity, Kind, Named, Part, interleaved, seed_of};
 use crate::record::Record;
 use crate::sources::can_run_on;
-use crate::sources::corpus::Search;
 use crate::swarm;
 use broker_planted::Bug;
 use scenarios_application::Finished;
@@ -40,8 +39,6 @@ const UPGRADE_DRAWS: usize = 30;
 /// The generated scenarios for a broker that a file describes. They find a failure of one in 30 with a probability of
 /// 96 %.
 const SYSTEM_DRAWS: usize = 100;
-/// The runs with a corpus on our broker.
-const CORPUS_RUNS: u64 = 300;
 const RETRIES: u64 = 3;
 
 type Runs = Vec<(Part, String)>;
@@ -55,8 +52,6 @@ pub struct ReleaseSuite {
     runs: Runs,
     /// The number of scenarios that this broker cannot run.
     left_out: usize,
-    /// It chooses the fresh draws.
-    pub search: Option<Search>,
     index: Mutex<Index>,
     order: kafka::Order,
     removed: Option<RemovedConditions>,
@@ -182,7 +177,6 @@ impl ReleaseSuite {
             scenarios,
             runs,
             left_out,
-            search: None,
             index: index.into(),
             order,
             removed: None,
@@ -218,14 +212,13 @@ impl ReleaseSuite {
     fn demands(&self) -> Demands {
         let software = scenarios_spec::node_software(&self.software, None, Default::default());
         let checks = checker::CHECKS.iter().filter(|check| software.behavior().turns_off(check.id).is_none());
-        let parts = (0..self.needed()).map(|k| self.run(k).map_or(Part::Swarm, |(part, _)| *part));
         let (is_apache_kafka, untested) = match &self.software {
             Software::BuiltIn { .. } => (false, None),
             Software::Apache(_) => (true, None),
             Software::Described(system) => (false, Some(black_box::untested(system))),
         };
         Demands {
-            runs: parts.collect(),
+            runs: self.runs.iter().map(|(part, _)| *part).collect(),
             checks: checks.map(|check| check.id.to_owned()).collect(),
             left_out: self.left_out as u64,
             removed_places: self.removed.as_ref().map(|removed| removed.places.clone()).unwrap_or_default(),
@@ -239,7 +232,7 @@ impl ReleaseSuite {
 
     /// The number of runs in the suite.
     pub fn needed(&self) -> u64 {
-        self.runs.len() as u64 + self.search.as_ref().map_or(0, |search| search.round().unwrap_or(CORPUS_RUNS))
+        self.runs.len() as u64
     }
 
     fn run(&self, k: u64) -> Option<&(Part, String)> {
@@ -249,18 +242,10 @@ impl ReleaseSuite {
     fn name_of(&self, k: u64) -> &str {
         self.run(k).map_or(swarm::NAME, |(_, name)| name)
     }
-
-    /// The search of a fresh draw, and its number there.
-    fn guided(&self, k: u64) -> Option<(&Search, u64)> {
-        self.search.as_ref().zip(k.checked_sub(self.runs.len() as u64))
-    }
 }
 
 impl Source for ReleaseSuite {
     fn spec(&self, k: u64) -> RunSpec {
-        if let Some((search, k)) = self.guided(k) {
-            return search.spec(k);
-        }
         if let Some(bug) = self.known_bug(k) {
             let scenario = scenarios_file::find(bug.scenario).expect("a test finds each").scenario;
             return Named { scenario, named: bug.scenario.to_owned(), flags: Vec::new() }
@@ -288,20 +273,13 @@ impl Source for ReleaseSuite {
         format!("{:?} {crashes:?} {:?}", self.runs, self.demands())
     }
 
-    fn resume(&self, record: &Record) {
-        if let Some((search, k)) = self.guided(record.k) {
-            search.resume(&Record { k, ..record.clone() });
-        }
-    }
-
-    fn finish(&self) -> io::Result<Option<String>> {
+    fn finish(&self) {
         let save = |baseline: &String| self.index.lock().unwrap_or_else(PoisonError::into_inner).save(baseline);
         match self.indexed.as_ref().map(save) {
             Some(Ok(file)) => eprintln!("note: {} has the branches that these runs have reached", file.display()),
             Some(Err(error)) => eprintln!("note: the branches that these runs have reached cannot be kept: {error}"),
             None => {}
         }
-        self.search.as_ref().map_or(Ok(None), Search::finish)
     }
 
     fn follow_up(
@@ -319,19 +297,12 @@ impl Source for ReleaseSuite {
         Ok(())
     }
 
-    fn complete(&self, record: &mut Record, spec: &RunSpec, run: Option<Finished>) {
-        let k = record.k;
-        record.drawn = self.name_of(k) == swarm::NAME;
+    fn complete(&self, record: &mut Record, _: &RunSpec, _: Option<Finished>) {
+        record.drawn = self.name_of(record.k) == swarm::NAME;
         if !record.drawn && !record.branches.is_empty() {
             self.index.lock().unwrap_or_else(PoisonError::into_inner).add(record);
         }
         record.branches = Vec::new();
-
-        if let Some((search, own)) = self.guided(k) {
-            record.k = own;
-            search.complete(record, spec, run);
-            record.k = k;
-        }
     }
 
     fn known_bug(&self, k: u64) -> Option<KnownBug> {

@@ -5,18 +5,16 @@ use crate::arguments::{CampaignArgs, Common, SettingArgs, SimulationArgs};
 use crate::inputs::real_time_application::Prepared;
 use crate::inputs::selection::selected_bug;
 use crate::inputs::settings::Settings;
-use crate::inputs::{corpus, known_failures, real_time_application, simulated_application};
+use crate::inputs::{known_failures, real_time_application, simulated_application};
 use checker::Requirements;
 use clap::Args;
 use scenarios_application::real_time::{Command, Destination, Service};
 use scenarios_campaign::engine::{Campaign, out_folder, watch_signals};
 use scenarios_campaign::plan::{HUNT_RUNS, Named, Plan};
-use scenarios_campaign::sources::corpus::{Corpus, Guide};
 use scenarios_campaign::sources::hunt::{Hunt, Hunter};
 use scenarios_file::Scenario;
 use scenarios_program::{Error, Result};
 use scenarios_spec::{ClientSpec, RunSpec};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -73,10 +71,6 @@ pub(crate) struct HuntArgs {
     /// Starts no more runs after the first failure.
     #[arg(long)]
     fail_fast: bool,
-    /// Guides the search by coverage: saves fault sequences with rare coverage in this folder, and mutates them in
-    /// later runs. The application's `sometimes` assertions count as coverage.
-    #[arg(long, value_name = "DIR")]
-    corpus: Option<PathBuf>,
     #[command(flatten)]
     campaign: CampaignArgs,
     /// Enables a planted bug (see `trial bugs list`). Requires the `cargo museum` build.
@@ -94,7 +88,6 @@ impl HuntArgs {
         let SimulationArgs { hosts, programs, .. } = &self.simulation;
         let own = [
             ("--simulated", programs.simulated),
-            ("--corpus", self.corpus.is_some()),
             ("--kafka", self.settings.broker.kafka.is_some()),
             ("--derive-facts", self.settings.broker.derive_facts),
         ];
@@ -125,7 +118,7 @@ pub(crate) fn hunt(args: &HuntArgs, common: &Common) -> Result<Requirements> {
     };
 
     let SimulationArgs { application, programs, .. } = &args.simulation;
-    let mut hunter = Hunter {
+    let hunter = Hunter {
         base: RunSpec { clients, bug: plan.bug, ..RunSpec::new("", scenario, plan.campaign) },
         dir: out_folder(args.campaign.out.as_deref()).to_owned(),
         jobs: plan.jobs,
@@ -134,15 +127,8 @@ pub(crate) fn hunt(args: &HuntArgs, common: &Common) -> Result<Requirements> {
         may_delay_threads: !args.settings.broker.tuning.no_agent,
         signal: watch_signals(),
         deadline: Duration::MAX,
-        guide: None,
         known_failures: known_failures.clone(),
     };
-    if let Some(dir) = &args.corpus {
-        corpus::create(dir)?;
-        let kept = Corpus::open(Some(dir), &hunter.purpose()).map_err(corpus::invalid)?.without_written();
-        kept.warnings.iter().for_each(|warning| eprintln!("note: {warning}"));
-        hunter.guide = Some(Guide::new(kept, &plan).into());
-    }
 
     let options = args.campaign.options(args.time, args.fail_fast, known_failures, common);
     Campaign { plan, source: Arc::new(Hunt::new(hunter, args.tries)), options }.run()

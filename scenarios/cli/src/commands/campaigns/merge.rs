@@ -2,7 +2,7 @@
 
 use crate::arguments::{CiArgs, Common};
 use crate::error::Outcome;
-use crate::inputs::{corpus, folders};
+use crate::inputs::folders;
 use clap::Args;
 use scenarios_campaign::engine::shard;
 use scenarios_host::machine::is_shard;
@@ -15,9 +15,6 @@ pub(crate) struct MergeArgs {
     /// Shard files, or the folders of campaigns with --out or --shard, in any order.
     #[arg(required = true, value_name = "DIR")]
     dirs: Vec<PathBuf>,
-    /// Also merges each shard's corpus into the corpus in this folder.
-    #[arg(long, value_name = "DIR")]
-    corpus: Option<PathBuf>,
     /// The folder for the HTML report and failed runs. Default: target/trial/.
     #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
     out: Option<PathBuf>,
@@ -26,18 +23,13 @@ pub(crate) struct MergeArgs {
 }
 
 pub(crate) fn merge(args: &MergeArgs, common: &Common) -> Result<Outcome> {
-    let corpora = args.corpus.as_deref().map(|dir| corpus::merge(&args.dirs, dir, common.quiet)).transpose()?;
-    let files = shard_files(&args.dirs, &corpora.unwrap_or_default())?;
+    let files = shard_files(&args.dirs)?;
     let ci_build_id = args.ci.ci_build_id.as_deref();
-    if files.is_empty() && ci_build_id.is_none() {
-        // Only corpora were merged.
-        return Ok(Outcome::Done);
-    }
     shard::merge(files, ci_build_id, args.out.as_deref(), common.output()).map(Outcome::Verdict)
 }
 
 /// The named files, and the files of shards in the named folders and their subfolders.
-fn shard_files(paths: &[PathBuf], with_corpus: &[&PathBuf]) -> Result<BTreeSet<PathBuf>> {
+fn shard_files(paths: &[PathBuf]) -> Result<BTreeSet<PathBuf>> {
     let mut files = BTreeSet::new();
     for path in paths {
         if !path.is_dir() {
@@ -45,7 +37,7 @@ fn shard_files(paths: &[PathBuf], with_corpus: &[&PathBuf]) -> Result<BTreeSet<P
             continue;
         }
         let found = folders::files_below(path, &is_shard).map_err(|error| Error::invalid_file(path, error))?;
-        if found.is_empty() && !with_corpus.contains(&path) {
+        if found.is_empty() {
             let why = "it has no shard-*.jsonl; expected the folder of a campaign with --out or --shard";
             return Err(Error::invalid_file(path, why));
         }

@@ -3,16 +3,15 @@
 use crate::arguments::values::parse_limit;
 use crate::arguments::{BaselineArgs, BrokerArgs, CampaignArgs, Common};
 use crate::inputs::selection::selected_bug;
-use crate::inputs::{corpus, known_failures, settings};
+use crate::inputs::{known_failures, settings};
 use checker::Requirements;
 use clap::Args;
 use scenarios_apache::Apache;
 use scenarios_campaign::engine::Campaign;
-use scenarios_campaign::plan::{Named, Plan, seed_of};
+use scenarios_campaign::plan::Plan;
 use scenarios_campaign::sources::verify::{Index, ReleaseSuite, outcomes_folder};
 use scenarios_file::Software;
 use scenarios_program::{Error, Result};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,9 +29,6 @@ pub(crate) struct VerifyArgs {
     /// Passes only if the runs cover every changed line and branch of Apache Kafka.
     #[arg(long, requires = "kafka")]
     all_changes: bool,
-    /// The corpus folder for coverage-guided runs, as in `explore`. These runs follow the release suite.
-    #[arg(long, value_name = "DIR", conflicts_with = "shard")]
-    corpus: Option<PathBuf>,
     #[command(flatten)]
     campaign: CampaignArgs,
     #[command(flatten)]
@@ -54,7 +50,6 @@ pub(crate) fn verify(mut args: VerifyArgs, common: &Common) -> Result<Requiremen
     args.broker.refuse_with_system(&[
         (args.baseline.version.is_some(), "--baseline"),
         (args.bug.is_some(), "--bug"),
-        (args.corpus.is_some(), "--corpus"),
         (args.all_changes, "--all-changes"),
     ])?;
     known_failures::watch_changes(&args.baseline, &mut args.broker);
@@ -131,7 +126,7 @@ fn is_unchanged(args: &VerifyArgs) -> bool {
 }
 
 fn suite(args: &VerifyArgs, software: &Software, index: Index) -> Result<ReleaseSuite> {
-    let CampaignArgs { campaign, accept, out, .. } = &args.campaign;
+    let CampaignArgs { campaign, accept, .. } = &args.campaign;
     let bug = selected_bug(args.bug.as_deref())?;
     let mut suite = ReleaseSuite::new(software, index, *campaign, bug);
     if suite.needed() == 0 {
@@ -140,10 +135,6 @@ fn suite(args: &VerifyArgs, software: &Software, index: Index) -> Result<Release
     suite.waive(&args.waivers.waive);
     if accept.is_some() || args.baseline.version.is_some() {
         suite.run_to_end();
-    }
-    if let Some(dir) = &args.corpus {
-        let plan = Plan { campaign: seed_of(*campaign, 0), bug, ..Plan::new(vec![Named::swarm().on(software)]) };
-        suite.search = Some(corpus::search(&plan, dir, out.as_deref())?);
     }
     Ok(suite)
 }

@@ -43,7 +43,7 @@ const USUAL: [(&str, &str, &str); 22] = [
     ("report", "", "target/trial/leader-crash-000000000000002a"),
     ("diff", "", "first-run second-run"),
     ("export", "to out", "target/trial/leader-crash-000000000000002a --to perfetto"),
-    ("merge", "corpus out", "shard-0 shard-1"),
+    ("merge", "out", "shard-0 shard-1"),
     ("learn", "play out", "1"),
     ("doctor", "runs jobs", "leader-crash"),
     ("bench", "repeat idle-partitions", "--repeat 1"),

@@ -317,8 +317,8 @@ impl Summary {
         let others = |key: &str| run.rate["with"][key].as_u64().unwrap_or(0).saturating_sub(1);
         let (failed, runs) = match run.drawn_faults {
             Some(_) => (others("failed"), others("runs")),
-            // The other variants had other faults.
-            None if run.scenario == crate::swarm::VARIANT => (0, 0),
+            // In the stored shards of a corpus search, each run with this name has other faults.
+            None if run.scenario == scenarios_file::Scenario::VARIANT => (0, 0),
             None => (*count, self.totals.scenarios.get(&run.scenario)?.runs),
         };
         Some(run.fix_test.as_ref()?.line(failed, runs))

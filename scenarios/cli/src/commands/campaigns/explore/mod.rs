@@ -7,17 +7,17 @@ pub(crate) use selection::select;
 use crate::arguments::values::parse_time;
 use crate::arguments::{BaselineArgs, CampaignArgs, Common, SettingArgs, SimulationArgs};
 use crate::inputs::selection::selected_bug;
-use crate::inputs::{corpus, known_failures, simulated_application};
+use crate::inputs::{known_failures, simulated_application};
 use checker::Requirements;
 use clap::Args;
 use reports::text::counted;
 use scenarios_application::simulated::Application;
-use scenarios_campaign::engine::{Campaign, Source};
+use scenarios_campaign::engine::Campaign;
 use scenarios_campaign::plan::{Named, Plan, declared};
 use scenarios_campaign::sources::{Scenarios, crash_points};
 use scenarios_program::{Error, Result};
 use selection::Selection;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,12 +50,8 @@ pub(crate) struct ExploreArgs {
     swarm: bool,
     /// Like --swarm, but generates only stress scenarios: small clusters with short timeouts and about one fault per
     /// second.
-    #[arg(long, conflicts_with_all = ["scenarios", "tags", "compare", "crash_points", "corpus", "config"])]
+    #[arg(long, conflicts_with_all = ["scenarios", "tags", "compare", "crash_points", "config"])]
     storms: bool,
-    /// Guides the search by coverage: saves scenarios with rare coverage in this folder, and mutates a saved scenario
-    /// in every second run. With --kafka, only runs the saved scenarios, rarest first.
-    #[arg(long, value_name = "DIR", requires = "swarm", conflicts_with = "scenarios")]
-    corpus: Option<PathBuf>,
     /// The total number of runs, across all shards. Default: ten per scenario, 300 with --swarm, or no limit with
     /// --time.
     #[arg(long, value_name = "N", env = "TRIAL_SEEDS")]
@@ -91,23 +87,12 @@ pub(crate) fn explore(mut args: ExploreArgs, common: &Common) -> Result<Requirem
         (args.crash_points, "--crash-points"),
         (args.baseline.version.is_some(), "--baseline"),
         (args.bug.is_some(), "--bug"),
-        (args.corpus.is_some(), "--corpus"),
         (args.storms, "--storms"),
     ])?;
     known_failures::watch_changes(&args.baseline, &mut args.settings.broker);
     let application = simulated_application::optional(&args.simulation)?.map(Arc::new);
-    let mut plan = plan(&args, application.as_deref(), common)?;
-
-    let source: Arc<dyn Source> = match &args.corpus {
-        Some(dir) => {
-            let mut search = corpus::search(&plan, dir, args.campaign.out.as_deref())?;
-            if args.runs.is_none() && args.time.is_none() {
-                plan.runs = search.plan_one_round().or(plan.runs);
-            }
-            Arc::new(search)
-        }
-        None => Arc::new(Scenarios { plan: plan.clone(), clients: application.into() }),
-    };
+    let plan = plan(&args, application.as_deref(), common)?;
+    let source = Arc::new(Scenarios { plan: plan.clone(), clients: application.into() });
 
     let known_failures = known_failures::read(&args.campaign, &args.baseline, &args.settings.broker)?;
     let options = args.campaign.options(args.time, args.fail_fast, known_failures, common);
