@@ -2,17 +2,17 @@
 
 use super::round::{PARTITIONS, Round};
 use super::topics::MAX_BATCH_BYTES;
+use crate::client::log_dirs::move_request;
 use crate::client::{Caller, ask};
 use broker_types::ErrorCode as E;
-use broker_wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use broker_wire::messages::convert::{text, to_topic_name};
 use broker_wire::messages::describe_configs_request::DescribeConfigsResource;
 use broker_wire::messages::elect_leaders_request::TopicPartitions;
 use broker_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use broker_wire::messages::update_features_request::FeatureUpdateKey;
 use broker_wire::messages::{
-    AlterConfigsRequest, AlterReplicaLogDirsRequest, DescribeConfigsRequest, ElectLeadersRequest,
-    IncrementalAlterConfigsRequest, UpdateFeaturesRequest, alter_configs_request as whole,
+    AlterConfigsRequest, DescribeConfigsRequest, ElectLeadersRequest, IncrementalAlterConfigsRequest,
+    UpdateFeaturesRequest, alter_configs_request as whole,
 };
 
 // Kafka's numbers for resources and operations.
@@ -187,11 +187,7 @@ async fn absent_replica(round: &mut Round<'_>) -> Option<()> {
     if caller.scenario.cluster.log_dirs > 1 || !is_absent(caller) {
         return Some(());
     }
-    let topic = AlterReplicaLogDirTopic::default().with_name(to_topic_name(&round.topic)).with_partitions(vec![1]);
-    let dir = AlterReplicaLogDir::default()
-        .with_path(text(&scenarios_runner::node_names::log_dir(1)))
-        .with_topics(vec![topic]);
-    let body = AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
+    let body = move_request(&round.topic, 1, &scenarios_runner::node_names::log_dir(1));
     let result = ask!(round, AlterReplicaLogDirs, body).results.pop()?.partitions.pop()?;
     is_absent(round.caller).then_some(())?;
     round.expect_code(

@@ -2,16 +2,17 @@
 
 use super::round::Round;
 use super::topics::MAX_BATCH_BYTES;
-use crate::client::ask;
+use crate::client::{ask, log_dirs};
 use broker_types::{ErrorCode as E, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition};
 use broker_wire::messages::convert::{text, to_topic_name, to_uuid};
 use broker_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use broker_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use broker_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use broker_wire::messages::{
-    DeleteRecordsRequest, FetchRequest, InitProducerIdRequest, ProduceRequest, TransactionalId,
+    DeleteRecordsRequest, DescribeLogDirsRequest, FetchRequest, InitProducerIdRequest, ProduceRequest, TransactionalId,
 };
 use broker_wire::record_batch::{Compression, RecordBatchBuilder};
+use scenarios_runner::node_names::log_dir;
 
 /// The log end after [`write_and_read`] has written.
 const END: i64 = 7;
@@ -71,13 +72,18 @@ async fn send_batch(
     round.caller.expect(&format!("the offset of a batch with {what}"), result.base_offset, expected.unwrap_or(-1))
 }
 
-pub(super) async fn write_and_read(round: &mut Round<'_>) -> Option<()> {
+/// Directs the round to the leader of partition 0, and returns the id of a new idempotent producer.
+async fn begin(round: &mut Round<'_>) -> Option<ProducerId> {
     let name = round.topic.clone();
     round.use_leader(name.as_str(), 0).await?;
     round.end_before(round.time("producer.id.expiration.ms", 86_400_000));
     let created = ask!(round, InitProducerId, InitProducerIdRequest::default().with_transactional_id(None));
     round.expect_code("InitProducerId", created.error_code, E::None)?;
-    let id = ProducerId(created.producer_id.0);
+    Some(ProducerId(created.producer_id.0))
+}
+
+pub(super) async fn write_and_read(round: &mut Round<'_>) -> Option<()> {
+    let id = begin(round).await?;
     let mut steps: Vec<_> = (0..6).map(|sequence| (0, sequence, Ok(sequence.into()))).collect();
     // A leader recognizes the last five batches of a producer.
     steps.extend([
@@ -100,6 +106,47 @@ pub(super) async fn write_and_read(round: &mut Round<'_>) -> Option<()> {
     produce(round, "a wrong CRC", -1, next, Err(E::CorruptMessage)).await?;
     sessions(round).await?;
     trim(round).await
+}
+
+/// The log visits each directory of its leader. It must still recognize exactly the last five batches of its producer.
+pub(super) async fn repeats_after_moves(round: &mut Round<'_>) -> Option<()> {
+    let id = begin(round).await?;
+    let write = async |round: &mut Round<'_>, sequence, expected| {
+        let batch = batch(round, id, 0, sequence, 1)?;
+        produce(round, &format!("sequence {sequence} in a log that moves"), -1, batch, expected).await
+    };
+
+    let directories = round.caller.scenario.cluster.log_dirs;
+    for (directory, end) in (1..=directories).map(log_dir).zip((6..).step_by(6)) {
+        let since = round.caller.scene.now();
+        begin_move(round, &directory).await?;
+        for sequence in end - 6..end {
+            write(round, sequence, Ok(sequence.into())).await?;
+        }
+        loop {
+            let described = ask!(round, DescribeLogDirs, DescribeLogDirsRequest { topics: None });
+            if log_dirs::has_arrived(&log_dirs::copies(&described, &round.topic, 0), &directory) {
+                break;
+            }
+            round.wait_for(&format!("the move to {directory}"), since).await?;
+        }
+        write(round, end - 5, Ok((end - 5).into())).await?;
+        write(round, end - 6, Err(E::OutOfOrderSequenceNumber)).await?;
+    }
+    Some(())
+}
+
+async fn begin_move(round: &mut Round<'_>, directory: &str) -> Option<()> {
+    let body = log_dirs::move_request(&round.topic, 0, directory);
+    let result = ask!(round, AlterReplicaLogDirs, body).results.pop()?.partitions.pop()?;
+    // The replica may be opening or stopping.
+    (result.error_code != E::ReplicaNotAvailable.code()).then_some(())?;
+    if result.error_code == E::LogDirNotFound.code() {
+        // An operator can take a directory out of `log.dirs`.
+        let described = ask!(round, DescribeLogDirs, DescribeLogDirsRequest { topics: Some(Vec::new()) }).results;
+        described.iter().find(|found| *found.log_dir == *directory)?;
+    }
+    round.expect_code("AlterReplicaLogDirs", result.error_code, E::None)
 }
 
 pub(super) fn fetch(round: &Round<'_>, offset: i64) -> FetchRequest {

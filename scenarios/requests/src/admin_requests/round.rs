@@ -150,11 +150,6 @@ impl<'a> Round<'a> {
         })
     }
 
-    /// Gives the script its time again, after all its members have renewed their sessions.
-    pub(super) fn renew(&mut self, since: MonoTime) {
-        self.deadline += self.caller.env.mono().since(since);
-    }
-
     /// Ends the script before a timeout of the broker can change its state, even if that clock runs fast.
     pub(super) fn end_before(&mut self, timeout: Duration) {
         self.deadline = self.deadline.min(self.caller.env.mono() + timeout.min(Duration::from_secs(60)) / 2);
@@ -195,13 +190,7 @@ impl<'a> Round<'a> {
 
     /// Pauses while the script waits for work in the background, which began at `since`. A calm cluster must finish it soon.
     pub(super) async fn wait_for(&mut self, what: &str, since: checker::SimTime) -> Option<()> {
-        /// For the interval between two assignments, or for a fetch that waits and its backoff.
-        const TIMERS: Duration = Duration::from_secs(4);
-        const ROUNDS: u32 = 40;
-        let scene = &self.caller.scene;
-        let pace = scene.shared.judge(|judge| judge.pace_since(since))?;
-        if let Some(pace) = pace.filter(|pace| scene.shared.behavior().has_known_timers && pace.replicates_at_once) {
-            let limit = TIMERS + pace.round * ROUNDS;
+        if let Some(limit) = self.caller.background_limit(since) {
             let is_late = Duration::from_nanos(self.caller.call.sent.0.saturating_sub(since.0)) > limit;
             self.caller.expect(
                 &format!("whether {what} ({}) takes more than {limit:?}", self.topic),

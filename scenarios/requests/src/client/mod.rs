@@ -1,6 +1,7 @@
 //! A client that sends single requests to brokers of its choice, and passes the answers to the judge.
 
 mod errors;
+pub(crate) mod log_dirs;
 mod results;
 
 pub(crate) use errors::{Disruption, Unknown};
@@ -9,7 +10,7 @@ use broker_client::{Client, ClientConfig};
 use broker_env::SharedEnv;
 use broker_types::{ErrorCode, MonoTime, NodeId, TopicId};
 use broker_wire::{Request, Response};
-use checker::{Answer, Call, Received};
+use checker::{Answer, Call, Received, SimTime};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use reports::FaultKind;
@@ -154,6 +155,17 @@ impl Caller {
         let is_same = found == expected;
         self.report_for(call, Answer::Prescribed { request: request.to_owned(), expected, found });
         is_same
+    }
+
+    /// The time limit for background work that began at `since`, such as an assignment or the move of a log. `None`
+    /// unless the cluster has been calm since then.
+    pub(super) fn background_limit(&self, since: SimTime) -> Option<Duration> {
+        /// For the interval between two assignments, or for a fetch that waits and its backoff.
+        const TIMERS: Duration = Duration::from_secs(4);
+        const ROUNDS: u32 = 40;
+        let pace = self.scene.shared.judge(|judge| judge.pace_since(since))??;
+        let is_known = self.scene.shared.behavior().has_known_timers && pace.replicates_at_once;
+        is_known.then(|| TIMERS + pace.round * ROUNDS)
     }
 
     /// The id of a topic. `None` if the name has had none, or several.

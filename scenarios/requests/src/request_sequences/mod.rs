@@ -22,7 +22,8 @@ const OVERTIME: Duration = Duration::from_secs(60);
 
 pub(super) fn run(caller: Caller) -> Task {
     Box::pin(async move {
-        let mut generator = Generator::new(caller.env.entropy("workload/request-sequences"));
+        let directories = caller.scenario.cluster.log_dirs;
+        let mut generator = Generator::new(caller.env.entropy("workload/request-sequences"), directories);
         let mut driver = Driver::new(caller);
         loop {
             driver.caller.next_turn().await;

@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::time::Duration;
 
-/// The partitions of a sequence's topic.
+/// The partitions of a new topic. Partitions that a sequence adds get owners, but neither records nor offsets.
 pub(super) const PARTITIONS: usize = 2;
 /// The transactional ids of a sequence.
 pub(super) const PRODUCERS: usize = 2;
@@ -43,6 +43,9 @@ const COMMITTED_PARTITIONS: [i32; 8] = [0, 0, 0, 0, 1, 1, -1, PARTITIONS as i32]
 const COMMITTED_OFFSETS: [i64; 7] = [-1, 0, 1, 2, 3, 4, i64::MAX];
 const METADATA: [Content; 6] = VALUES;
 pub(super) const PROTOCOLS: [Protocol; 4] = [Protocol::Classic, Protocol::Consumer, Protocol::Streams, Protocol::Share];
+const PARTITION_COUNTS: [i32; 3] = [4, 5, 7];
+const TOPICS: [Topics; 4] = [Topics::Name, Topics::Pattern, Topics::Pattern, Topics::Other];
+const ASSIGNORS: [Option<&str>; 3] = [None, Some("uniform"), Some("range")];
 const HELD_APIS: [ApiKey; 3] = [ApiKey::AddPartitionsToTxn, ApiKey::AddPartitionsToTxn, ApiKey::WriteTxnMarkers];
 const OVERLAPS_MS: [u64; 4] = [0, 0, 1, 4];
 
@@ -151,6 +154,23 @@ pub(super) struct Join {
     pub(super) finishes_rebalance: bool,
 }
 
+/// How a subscription refers to the topic of the sequence.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(super) enum Topics {
+    #[default]
+    Name,
+    Pattern,
+    /// The subscription names only a topic that does not exist.
+    Other,
+}
+
+/// What a member of a consumer group asks for (KIP-848). Each member joins with the default.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(super) struct Subscription {
+    pub(super) topics: Topics,
+    pub(super) assignor: Option<&'static str>,
+}
+
 /// The state that a broker holds for a sequence.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Role {
@@ -175,6 +195,8 @@ pub(super) enum Event {
     Recreate { is_compacted: bool },
     /// Deletes the topic and creates it again. The leader of its first partition crashes during the deletion.
     InterruptedRecreate(CrashPoint),
+    /// The topic grows to this number of partitions.
+    AddPartitions { count: i32 },
     /// Each broker gets its `nth` next request of this kind late, so that later operations overtake it.
     Hold { api: ApiKey, nth: u32 },
     /// The broker with a role stops, and returns while the sequence goes on.
@@ -205,6 +227,15 @@ pub(super) enum Operation {
         partition: usize,
         position: Position,
     },
+    /// The leader begins to move its log to the directory with this number. An earlier move may still be running.
+    MoveLog {
+        partition: usize,
+        directory: u32,
+    },
+    /// Waits for the end of the last move.
+    AwaitMove {
+        partition: usize,
+    },
     /// `bumps_epoch` selects the transaction protocol of KIP-890 for the new epoch.
     InitProducer {
         producer: usize,
@@ -230,6 +261,12 @@ pub(super) enum Operation {
         member: usize,
         is_temporary: bool,
     },
+    Subscribe {
+        member: usize,
+        subscription: Subscription,
+    },
+    /// All members of a consumer group do their part, until the partitions are spread evenly over the subscribers.
+    Reconcile,
     Event(Event),
 }
 
@@ -263,11 +300,13 @@ pub(super) struct Generator {
     rng: ChaCha8Rng,
     /// Most members of one sequence have this protocol. Otherwise most joins would be refused.
     protocol: Protocol,
+    /// The number of log directories of each broker.
+    directories: u32,
 }
 
 impl Generator {
-    pub(super) fn new(rng: ChaCha8Rng) -> Self {
-        Generator { rng, protocol: Protocol::Classic }
+    pub(super) fn new(rng: ChaCha8Rng, directories: u32) -> Self {
+        Generator { rng, protocol: Protocol::Classic, directories }
     }
 
     pub(super) fn sequence(&mut self) -> Vec<Drawn> {
@@ -297,6 +336,9 @@ impl Generator {
             operations.push(Operation::InitProducer { producer, claim: None, bumps_epoch: self.below(2) == 0 });
         }
         operations.extend((0..LENGTH).map(|_| self.pick(&weighted)(self)));
+        operations.extend((0..PARTITIONS).map(|partition| Operation::AwaitMove { partition }));
+        operations.push(Operation::Reconcile);
+
         let mut sequence = Vec::new();
         for operation in operations {
             let drawn = self.with_timing(operation);
@@ -316,6 +358,12 @@ impl Generator {
 
     fn of_log(&mut self) -> Operation {
         let partition = self.partition();
+        if self.directories > 1 && self.below(4) == 0 {
+            return match self.below(4) {
+                0 => Operation::AwaitMove { partition },
+                _ => Operation::MoveLog { partition, directory: 1 + self.rng.next_u32() % self.directories },
+            };
+        }
         let is_committed = self.below(2) == 0;
         match self.below(14) {
             0 | 1 => self.write(Writer::Plain),
@@ -357,6 +405,9 @@ impl Generator {
     }
 
     fn of_member(&mut self) -> Operation {
+        if self.protocol == Protocol::Consumer && self.below(2) == 0 {
+            return self.of_assignment();
+        }
         let member = self.member();
         match self.below(8) {
             0 | 1 => Operation::Leave { member, is_temporary: self.below(3) == 0 },
@@ -369,6 +420,26 @@ impl Generator {
                 keeps_id: self.below(2) == 0,
                 finishes_rebalance: self.below(5) > 0,
             }),
+        }
+    }
+
+    /// Changes who must own which partitions in a consumer group, or waits for the result.
+    fn of_assignment(&mut self) -> Operation {
+        let member = self.below(MEMBERS);
+        match self.below(10) {
+            0 => Operation::Event(Event::AddPartitions { count: self.pick(&PARTITION_COUNTS) }),
+            1 | 2 => {
+                let subscription = Subscription { topics: self.pick(&TOPICS), assignor: self.pick(&ASSIGNORS) };
+                Operation::Subscribe { member, subscription }
+            }
+            3..=5 => Operation::Join(Join {
+                member,
+                protocol: self.pick(&[Protocol::Consumer, Protocol::Classic]),
+                is_static: self.below(2) == 0,
+                keeps_id: false,
+                finishes_rebalance: true,
+            }),
+            _ => Operation::Reconcile,
         }
     }
 

@@ -1,8 +1,9 @@
 //! The requests of a sequence with their actual values, their results, and what the cluster shows after them.
 
-use super::operations::{CrashPoint, Event, PARTITIONS, PRODUCERS, Protocol, Role};
-use broker_types::ErrorCode;
+use super::operations::{CrashPoint, Event, PARTITIONS, PRODUCERS, Protocol, Role, Subscription, Topics};
+use crate::client::log_dirs::LogCopy;
 use broker_types::lean::{LeanMap, LeanSet};
+use broker_types::{ErrorCode, MonoTime};
 use broker_wire::record_batch::Compression;
 use bytes::Bytes;
 use std::fmt::{self, Display, Formatter};
@@ -58,6 +59,15 @@ pub(super) struct Member {
     pub(super) instance: Option<String>,
     /// The member epoch, or the generation.
     pub(super) epoch: i32,
+    /// The partitions of the topic that its last assignment contained, in ascending order.
+    pub(super) owned: Vec<i32>,
+}
+
+/// The last request to move a log.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Move {
+    pub(super) directory: String,
+    pub(super) began: MonoTime,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -102,6 +112,14 @@ pub(super) enum Step {
         partition: usize,
         before: i64,
     },
+    MoveLog {
+        partition: usize,
+        directory: String,
+    },
+    AwaitMove {
+        partition: usize,
+        awaited: Move,
+    },
     InitProducer {
         producer: usize,
         claim: Option<Identity>,
@@ -123,6 +141,8 @@ pub(super) enum Step {
         others: Option<Vec<Member>>,
     },
     Heartbeat(Member),
+    /// A heartbeat of KIP-848 with all its fields, whose response must contain the assignment.
+    Subscribe(Member, Subscription),
     Leave {
         member: Member,
         is_temporary: bool,
@@ -137,6 +157,7 @@ pub(super) enum Success {
     Offset(i64),
     Identity(Identity),
     Read(Read),
+    Copies(Vec<LogCopy>),
     /// The members that have joined or were heard, each with whether it has completed the rebalance.
     Members(Vec<(Member, bool)>),
 }
@@ -186,7 +207,10 @@ pub(super) struct Snapshot {
 impl Step {
     /// Whether another request may be in flight. The model does not predict the other steps in that case.
     pub(super) fn can_overlap(&self) -> bool {
-        !matches!(self, Step::Fetch { .. } | Step::ListOffset { .. } | Step::Join { .. } | Step::Event(_))
+        !matches!(
+            self,
+            Step::Fetch { .. } | Step::ListOffset { .. } | Step::AwaitMove { .. } | Step::Join { .. } | Step::Event(_)
+        )
     }
 
     /// The producer, if the step writes records or offsets in a transaction.
@@ -222,7 +246,22 @@ impl Display for Member {
         if let Some(instance) = &self.instance {
             write!(f, " of {instance}")?;
         }
-        write!(f, " in epoch {}", self.epoch)
+        write!(f, " in epoch {}", self.epoch)?;
+        if !self.owned.is_empty() {
+            write!(f, " with partitions {:?}", self.owned)?;
+        }
+        Ok(())
+    }
+}
+
+impl Display for Subscription {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.write_str(match self.topics {
+            Topics::Name => "the topic",
+            Topics::Pattern => "a pattern for the topic",
+            Topics::Other => "another topic",
+        })?;
+        self.assignor.iter().try_for_each(|assignor| write!(f, " with the assignor {assignor}"))
     }
 }
 
@@ -286,6 +325,10 @@ impl Display for Step {
                 write!(f, "{which} of partition {partition}, {}", isolation(*is_committed))
             }
             Step::DeleteRecords { partition, before } => write!(f, "of partition {partition} before offset {before}"),
+            Step::MoveLog { partition, directory } => write!(f, "partition {partition} to {directory}"),
+            Step::AwaitMove { partition, awaited } => {
+                write!(f, "until partition {partition} is in {}", awaited.directory)
+            }
             Step::InitProducer { producer, claim: None, .. } => write!(f, "for transactional id {producer}"),
             Step::InitProducer { producer, claim: Some(claim), .. } => {
                 write!(f, "for transactional id {producer} as {claim}")
@@ -314,17 +357,26 @@ impl Display for Step {
                 others.iter().try_for_each(|other| write!(f, " and {other}"))
             }
             Step::Heartbeat(member) => write!(f, "by {member}"),
+            Step::Subscribe(member, subscription) => write!(f, "to subscribe to {subscription}, by {member}"),
             Step::Leave { member, is_temporary } => {
                 write!(f, "to leave{}, by {member}", if *is_temporary { " temporarily" } else { "" })
             }
-            Step::Event(Event::Recreate { is_compacted }) => {
+            Step::Event(event) => event.fmt(f),
+        }
+    }
+}
+
+impl Display for Event {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Event::Recreate { is_compacted } => {
                 write!(
                     f,
                     "the topic is deleted and created again{}",
                     if *is_compacted { ", with compaction" } else { "" }
                 )
             }
-            Step::Event(Event::Restart { role, is_clean }) => {
+            Event::Restart { role, is_clean } => {
                 match role {
                     Role::Leader(partition) => write!(f, "the leader of partition {partition}")?,
                     Role::GroupCoordinator => write!(f, "the coordinator of the group")?,
@@ -334,16 +386,17 @@ impl Display for Step {
                 }
                 write!(f, " {} and restarts", if *is_clean { "shuts down" } else { "crashes" })
             }
-            Step::Event(Event::InterruptedRecreate(point)) => {
+            Event::InterruptedRecreate(point) => {
                 let after = match point {
                     CrashPoint::Delay(delay) => format!("{delay:?}"),
                     CrashPoint::Rename(nth) => format!("rename number {nth} of its files"),
                 };
                 write!(f, "the topic is deleted, a leader crashes after {after}, and the topic is created again")
             }
-            Step::Event(Event::Hold { api, nth }) => write!(f, "{api:?} request number {nth} from now is delayed"),
-            Step::Event(Event::Pause) => write!(f, "the log cleaner gets time to run"),
-            Step::Event(Event::Timeouts) => write!(f, "all sessions and transactions time out"),
+            Event::AddPartitions { count } => write!(f, "the topic grows to {count} partitions"),
+            Event::Hold { api, nth } => write!(f, "{api:?} request number {nth} from now is delayed"),
+            Event::Pause => write!(f, "the log cleaner gets time to run"),
+            Event::Timeouts => write!(f, "all sessions and transactions time out"),
         }
     }
 }
@@ -357,6 +410,10 @@ pub(super) fn describe(reply: &Reply) -> String {
         Ok(Success::Identity(identity)) => identity.to_string(),
         Ok(Success::Read(read)) => {
             format!("offsets {:?}", Vec::from_iter(read.records.iter().map(|(offset, _)| offset)))
+        }
+        Ok(Success::Copies(copies)) => {
+            let kind = |copy: &LogCopy| if copy.is_future { "a future log" } else { "the log" };
+            Vec::from_iter(copies.iter().map(|copy| format!("{} in {}", kind(copy), copy.directory))).join(", ")
         }
         Ok(Success::Members(members)) => {
             Vec::from_iter(members.iter().map(|(member, _)| member.to_string())).join(", ")

@@ -3,8 +3,6 @@
 //! Each draws from very few names, so that its operations overlap.
 
 pub(crate) mod acls;
-pub(crate) mod members;
-pub(crate) mod records;
 pub(crate) mod settings;
 pub(crate) mod topics;
 pub(crate) mod users;

@@ -1,12 +1,14 @@
 //! A static member of a KIP-848 group, and requests that do not fit it.
 
+use super::classic_group;
 use super::offsets::{commit, offset, with_member};
 use crate::admin_requests::patterns;
 use crate::admin_requests::round::Round;
 use crate::client::ask;
 use broker_types::{CoordinatorKind, ErrorCode as E};
+use broker_wire::consumer_protocol::ConsumerProtocolAssignment;
 use broker_wire::messages::groups::{
-    ConsumerGroupHeartbeatRequest as Beat, ConsumerGroupHeartbeatResponse, TopicPartitions,
+    ConsumerGroupHeartbeatRequest as Beat, ConsumerGroupHeartbeatResponse, SyncGroupRequest, TopicPartitions,
 };
 use std::time::Duration;
 
@@ -94,6 +96,36 @@ pub(crate) async fn membership(round: &mut Round<'_>) -> Option<()> {
         beat(round, "of a replaced member", Beat { member_epoch: epoch, ..valid() }, E::FencedInstanceId).await?;
     }
     with_member(round, "consumer").await
+}
+
+/// A classic member takes the instance id of the only member. The group was stable, so the new member receives all
+/// partitions without a rebalance.
+pub(crate) async fn downgrade(round: &mut Round<'_>) -> Option<()> {
+    let classic = classic_group::begin(round).await?;
+    let first = begin(round).await?;
+    round.end_before(classic.session_timeout);
+    if round.number("group.consumer.max.size", 2) < 2 || round.setting("group.consumer.migration.policy").is_some() {
+        return Some(());
+    }
+    join(round, first.clone()).await?;
+    beat(round, "that leaves for a while", Beat { member_epoch: -2, ..first }, E::None).await?;
+
+    let joined = classic_group::join(round, "in place of the last KIP-848 member", classic.clone(), E::None).await?;
+    let body = SyncGroupRequest {
+        group: classic.group,
+        generation: joined.generation,
+        member: joined.member,
+        group_instance: classic.group_instance,
+        protocol_type: None,
+        protocol: None,
+        assignments: Vec::new(),
+    };
+    let synced = ask!(round, SyncGroup, body, 3);
+    round.expect("SyncGroup in place of the last KIP-848 member", synced.error, E::None)?;
+    let topics = ConsumerProtocolAssignment::decode(&synced.assignment).map(|own| own.partitions).unwrap_or_default();
+    let mut owned: Vec<i32> = topics.into_iter().flat_map(|topic| topic.partitions).collect();
+    owned.sort_unstable();
+    round.caller.expect("the partitions of a classic member that replaces the last other one", owned, vec![0, 1])
 }
 
 pub(crate) async fn pattern(round: &mut Round<'_>) -> Option<()> {

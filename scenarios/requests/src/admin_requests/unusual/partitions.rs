@@ -3,14 +3,14 @@
 use crate::admin_requests::records::produce;
 use crate::admin_requests::round::{PARTITIONS, Round};
 use crate::client::ask;
+use crate::client::log_dirs::move_request;
 use broker_types::{CoordinatorKind, ErrorCode as E, Offset, TopicIdPartition, TopicName};
-use broker_wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
-use broker_wire::messages::convert::{text, to_topic_name};
+use broker_wire::messages::convert::to_topic_name;
 use broker_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use broker_wire::messages::list_offsets_request::ListOffsetsPartition;
 use broker_wire::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use broker_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use broker_wire::messages::{AlterReplicaLogDirsRequest, BrokerId, DeleteRecordsRequest, ListOffsetsRequest};
+use broker_wire::messages::{BrokerId, DeleteRecordsRequest, ListOffsetsRequest};
 use broker_wire::messages::{OffsetForLeaderEpochRequest, ProduceRequest};
 use broker_wire::record_batch::{Compression, RecordBatchBuilder};
 
@@ -49,9 +49,7 @@ pub(super) async fn tools(round: &mut Round<'_>) -> Option<()> {
         delete_records(round, &offsets, 0, E::InvalidTopicException).await?;
     }
 
-    let topic = AlterReplicaLogDirTopic::default().with_name(to_topic_name(&name)).with_partitions(vec![0]);
-    let dirs = vec![AlterReplicaLogDir::default().with_path(text("/elsewhere")).with_topics(vec![topic])];
-    let body = AlterReplicaLogDirsRequest::default().with_dirs(dirs);
+    let body = move_request(&name, 0, "/elsewhere");
     let result = ask!(round, AlterReplicaLogDirs, body).results.pop()?.partitions.pop()?;
     round.expect_code("AlterReplicaLogDirs with an unknown directory", result.error_code, E::LogDirNotFound)?;
 

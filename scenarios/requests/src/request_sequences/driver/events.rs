@@ -8,9 +8,10 @@ use super::session::{Route, Session};
 use crate::client::{Unknown, ask};
 use broker_types::{ErrorCode as E, LeaderEpoch, NodeId, TopicName};
 use broker_wire::messages::convert::{from_error_code, from_uuid, text, to_topic_name};
+use broker_wire::messages::create_partitions_request::CreatePartitionsTopic;
 use broker_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use broker_wire::messages::delete_topics_request::DeleteTopicState;
-use broker_wire::messages::{ApiKey, CreateTopicsRequest, DeleteTopicsRequest};
+use broker_wire::messages::{ApiKey, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest};
 use scenarios_file::{Action, DelayedRequestFault, EventKind, NodeDown, SimDuration, Software, Target, Trigger};
 use sim::DiskPoint;
 use std::time::Duration;
@@ -50,6 +51,7 @@ impl Session<'_> {
         match event {
             Event::Recreate { .. } => !self.driver.settings.is_off("delete.topic.enable"),
             Event::Pause => true,
+            Event::AddPartitions { .. } => !self.driver.is_black_box,
             Event::InterruptedRecreate(_) if self.driver.settings.is_off("delete.topic.enable") => false,
             Event::InterruptedRecreate(_) | Event::Hold { .. } | Event::Restart { .. } | Event::Timeouts => {
                 self.driver.controls_cluster && !self.driver.is_black_box && !is_over
@@ -71,6 +73,7 @@ impl Session<'_> {
                 self.terms[..PARTITIONS].copy_from_slice(&present[..PARTITIONS]);
             }
             Event::InterruptedRecreate(point) => self.crash_in_deletion(point).await?,
+            Event::AddPartitions { count } => self.add_partitions(count).await?,
             Event::Hold { api, nth } => {
                 let api = format!("{api:?}").parse().expect("scenarios name each API as its messages do");
                 let fault = DelayedRequestFault { api, node: Target::All, nth, by: SimDuration(HOLD) };
@@ -214,9 +217,27 @@ impl Session<'_> {
             return Err(Unknown(from_error_code(created.error_code)));
         }
         self.topic_id = from_uuid(created.topic_id);
+        self.await_topic(PARTITIONS).await
+    }
 
+    /// Returns when all brokers know the new partitions.
+    async fn add_partitions(&self, count: i32) -> Result<(), Unknown> {
+        let topic = CreatePartitionsTopic::default()
+            .with_name(to_topic_name(&self.topic))
+            .with_count(count)
+            .with_assignments(None);
+        let request = CreatePartitionsRequest::default().with_timeout_ms(ADMIN_TIMEOUT_MS).with_topics(vec![topic]);
+        let route = self.admin_route(self.any_broker()?, ApiKey::CreatePartitions);
+        let result = ask!(self, CreatePartitions, request, route).results.pop().ok_or(Unknown::NO_RESULT)?;
+        if result.error_code != 0 {
+            return Err(Unknown(from_error_code(result.error_code)));
+        }
+        self.await_topic(count as usize).await
+    }
+
+    async fn await_topic(&self, partitions: usize) -> Result<(), Unknown> {
         let deadline = self.now() + Duration::from_secs(10);
-        while !self.is_topic_ready().await? {
+        while !self.is_topic_ready(partitions).await? {
             if self.now() >= deadline {
                 return Err(Unknown(E::UnknownTopicOrPartition));
             }
@@ -225,10 +246,12 @@ impl Session<'_> {
         Ok(())
     }
 
-    async fn is_topic_ready(&self) -> Result<bool, Unknown> {
+    async fn is_topic_ready(&self, partitions: usize) -> Result<bool, Unknown> {
         for broker in self.brokers().into_iter().filter(|broker| self.is_running(*broker)) {
             let found = self.metadata(broker).await?.topics.pop();
-            if found.is_none_or(|found| from_uuid(found.topic_id) != self.topic_id) {
+            if found
+                .is_none_or(|found| from_uuid(found.topic_id) != self.topic_id || found.partitions.len() < partitions)
+            {
                 return Ok(false);
             }
         }

@@ -1,6 +1,6 @@
 //! The requests to the coordinator of the group.
 
-use super::super::operations::{PARTITIONS, Protocol, Role};
+use super::super::operations::{PARTITIONS, Protocol, Role, Subscription, Topics};
 use super::super::steps::{CommittedOffset, Member, OffsetCommit, Snapshot, Success};
 use super::session::{Route, Sent, Session};
 use crate::client::{Unknown, ask};
@@ -12,7 +12,7 @@ use broker_wire::messages::groups::{
     HeartbeatRequest, JoinGroupProtocol, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeavingMember,
     LeavingMembers, Nullable, OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic, OffsetDeleteRequest,
     OffsetDeleteTopic, OffsetFetchGroup, OffsetFetchGroups, OffsetFetchRequest, OffsetFetchTopic, SyncGroupAssignment,
-    SyncGroupRequest, TopicRef,
+    SyncGroupRequest, TopicPartitions, TopicRef,
 };
 use broker_wire::messages::share::{ShareGroupDescribeRequest, ShareGroupHeartbeatRequest};
 use broker_wire::messages::streams::{
@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a classic rebalance waits for a member that does not join again.
-const CLASSIC_REBALANCE: Duration = Duration::from_secs(1);
+pub(super) const CLASSIC_REBALANCE: Duration = Duration::from_secs(1);
 /// How long the other members take to notice a classic rebalance.
 const NOTICING: Duration = Duration::from_millis(200);
 /// No member of the newer protocols exceeds this time to give up its partitions.
@@ -32,6 +32,23 @@ const REVOCATION: Duration = Duration::from_secs(3600);
 const HAS_MEMBER_EPOCH: i16 = 9;
 /// The first version of OffsetCommit that names a topic by its id.
 const BY_ID: i16 = 10;
+/// The first version of ConsumerGroupHeartbeat with a pattern.
+pub(super) const HAS_PATTERNS: i16 = 1;
+
+/// The purpose of a heartbeat in the protocols of KIP-848, KIP-932 and KIP-1071.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Beat {
+    Join,
+    Stay,
+    Subscribe(Subscription),
+    Leave { is_temporary: bool },
+}
+
+fn ascending(partitions: impl Iterator<Item = i32>) -> Vec<i32> {
+    let mut partitions: Vec<i32> = partitions.collect();
+    partitions.sort_unstable();
+    partitions
+}
 
 fn instance(member: &Member) -> Option<Arc<str>> {
     member.instance.as_deref().map(Into::into)
@@ -123,8 +140,9 @@ impl Session<'_> {
             }
         }
         let sync = async |(member, response): &(Member, JoinGroupResponse)| {
-            let is_synced = others.is_some() && self.sync_group(member, response, choice).await?;
-            Ok((member.clone(), is_synced))
+            let assigned = if others.is_some() { self.sync_group(member, response, choice).await? } else { None };
+            let is_synced = assigned.is_some();
+            Ok((Member { owned: assigned.unwrap_or_default(), ..member.clone() }, is_synced))
         };
         let members = join_all(joined.iter().map(sync)).await.into_iter().collect::<Result<Vec<_>, Unknown>>()?;
         // The other members have changed the group even if this join has failed.
@@ -164,8 +182,13 @@ impl Session<'_> {
         Ok((route, member.clone(), response))
     }
 
-    /// Returns whether the member has received its assignment.
-    async fn sync_group(&self, member: &Member, joined: &JoinGroupResponse, choice: u16) -> Result<bool, Unknown> {
+    /// Returns the partitions of the member, if it has received its assignment.
+    async fn sync_group(
+        &self,
+        member: &Member,
+        joined: &JoinGroupResponse,
+        choice: u16,
+    ) -> Result<Option<Vec<i32>>, Unknown> {
         let route = self.member_route(member.client, member, ApiKey::SyncGroup, 3, choice)?;
         let assignment =
             ConsumerProtocolAssignment { partitions: Vec::new(), user_data: None }.encode(3).unwrap_or_default();
@@ -182,7 +205,11 @@ impl Session<'_> {
             protocol: Some("range".into()),
             assignments: assignments.collect(),
         };
-        Ok(route.ended(ask!(self, SyncGroup, request, route).error, || Some(Success::Done))?.reply.is_ok())
+        let response = ask!(self, SyncGroup, request, route);
+        let is_synced = route.ended(response.error, || Some(Success::Done))?.reply.is_ok();
+        let topics =
+            ConsumerProtocolAssignment::decode(&response.assignment).map(|own| own.partitions).unwrap_or_default();
+        Ok(is_synced.then(|| ascending(topics.into_iter().flat_map(|topic| topic.partitions))))
     }
 
     pub(super) async fn heartbeat(&self, client: usize, member: &Member, choice: u16) -> Result<Sent, Unknown> {
@@ -213,12 +240,13 @@ impl Session<'_> {
 
     // ---- the protocols of KIP-848, KIP-932 and KIP-1071
 
-    /// Sends the heartbeat with which a member joins, stays or leaves. The member never claims a partition.
+    /// Sends the heartbeat with which a member joins, stays or leaves. Only the member of a consumer group claims
+    /// partitions.
     pub(super) async fn group_heartbeat(
         &self,
         client: usize,
         member: &Member,
-        member_epoch: i32,
+        beat: Beat,
         choice: u16,
     ) -> Result<Sent, Unknown> {
         let api = match member.protocol {
@@ -230,13 +258,20 @@ impl Session<'_> {
             let broker = self.any_broker()?;
             return Ok(Sent { api, version: 0, broker, reply: Err(E::UnsupportedVersion) });
         }
-        let route = self.route(client, Role::GroupCoordinator, api, 0..=i16::MAX, choice)?;
+        let (member_epoch, oldest) = match beat {
+            Beat::Join => (0, 0),
+            Beat::Stay => (member.epoch, 0),
+            Beat::Subscribe(_) => (member.epoch, HAS_PATTERNS),
+            Beat::Leave { is_temporary } => (if is_temporary { -2 } else { -1 }, 0),
+        };
+        let route = self.route(client, Role::GroupCoordinator, api, oldest..=i16::MAX, choice)?;
         let group = self.group.clone();
         let id = member.id.as_str().into();
-        let joins = member_epoch == 0;
+        let joins = beat == Beat::Join;
         let subscribed_topics = joins.then(|| vec![self.topic.clone()]);
         let rebalance_timeout = joins.then_some(REVOCATION);
 
+        let mut owned = member.owned.clone();
         let (error, epoch) = match member.protocol {
             Protocol::Share => {
                 let request =
@@ -259,7 +294,8 @@ impl Session<'_> {
                 (result.error, result.member_epoch)
             }
             Protocol::Consumer | Protocol::Classic => {
-                let request = ConsumerGroupHeartbeatRequest {
+                let claimed = TopicPartitions { topic: self.topic_id, partitions: owned.clone() };
+                let mut request = ConsumerGroupHeartbeatRequest {
                     group,
                     member: id,
                     member_epoch,
@@ -269,9 +305,17 @@ impl Session<'_> {
                     subscribed_topics,
                     subscribed_regex: None,
                     server_assignor: None,
-                    owned: Some(Vec::new()),
+                    owned: Some(if owned.is_empty() { Vec::new() } else { vec![claimed] }),
                 };
+                if let Beat::Subscribe(subscription) = beat {
+                    self.add_subscription(&mut request, subscription);
+                }
                 let result = ask!(self, ConsumerGroupHeartbeat, request, route);
+                if let Some(assignment) = result.assignment.0 {
+                    // An assignment can still contain the partitions of a deleted topic with the same name.
+                    let current = assignment.partitions.into_iter().filter(|topic| topic.topic == self.topic_id);
+                    owned = ascending(current.flat_map(|topic| topic.partitions));
+                }
                 (result.error, result.member_epoch)
             }
         };
@@ -279,9 +323,22 @@ impl Session<'_> {
             Some(if member_epoch < 0 {
                 Success::Done
             } else {
-                Success::Members(vec![(Member { epoch, ..member.clone() }, true)])
+                Success::Members(vec![(Member { epoch, owned, ..member.clone() }, true)])
             })
         })
+    }
+
+    fn add_subscription(&self, request: &mut ConsumerGroupHeartbeatRequest, subscription: Subscription) {
+        let other = format!("{}.missing", self.topic);
+        let (name, pattern) = match subscription.topics {
+            Topics::Name => (self.topic.as_str(), ""),
+            Topics::Pattern => (other.as_str(), self.topic.as_str()),
+            Topics::Other => (other.as_str(), ""),
+        };
+        request.rebalance_timeout = Some(REVOCATION);
+        request.subscribed_topics = Some(vec![name.into()]);
+        request.subscribed_regex = Some(pattern.into());
+        request.server_assignor = subscription.assignor.map(Into::into);
     }
 
     // ---- snapshots

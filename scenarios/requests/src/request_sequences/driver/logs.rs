@@ -1,11 +1,11 @@
 //! The requests to the leader of a partition.
 
 use super::super::operations::Role;
-use super::super::steps::{Batch, Read, ReadLog, Record, Success};
+use super::super::steps::{Batch, Move, Read, ReadLog, Record, Success};
 use super::session::{Sent, Session};
-use crate::client::{Unknown, ask};
+use crate::client::{Unknown, ask, log_dirs};
 use broker_types::lean::LeanSet;
-use broker_types::{Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition};
+use broker_types::{ErrorCode as E, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition};
 use broker_wire::messages::convert::{from_error_code, text, to_topic_name, to_uuid};
 use broker_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use broker_wire::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -13,12 +13,16 @@ use broker_wire::messages::fetch_response::PartitionData;
 use broker_wire::messages::list_offsets_request::ListOffsetsPartition;
 use broker_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use broker_wire::messages::{
-    ApiKey, DeleteRecordsRequest, FetchRequest, ListOffsetsRequest, ProduceRequest, TransactionalId,
+    ApiKey, DeleteRecordsRequest, DescribeLogDirsRequest, FetchRequest, ListOffsetsRequest, ProduceRequest,
+    TransactionalId,
 };
 use broker_wire::record_batch::{Compression, RecordBatchBuilder, split_fetched_batches};
 use bytes::Bytes;
+use std::time::Duration;
 
 const TIMEOUT_MS: i32 = 10_000;
+/// How often a client asks whether a move has ended.
+const MOVE_POLL: Duration = Duration::from_millis(100);
 /// The most bytes that one fetched batch may have without compression.
 const MAX_BATCH_BYTES: usize = 1 << 20;
 /// The first version of Produce for which the leader adds the partition to the transaction (KIP-890).
@@ -130,6 +134,39 @@ impl Session<'_> {
             ask!(self, DeleteRecords, request, route).topics.pop().and_then(|mut topic| topic.partitions.pop());
         let result = result.ok_or(Unknown::NO_RESULT)?;
         route.ended(from_error_code(result.error_code), || Some(Success::Offset(result.low_watermark)))
+    }
+
+    pub(super) async fn move_log(
+        &self,
+        client: usize,
+        partition: usize,
+        directory: &str,
+        choice: u16,
+    ) -> Result<Sent, Unknown> {
+        let route = self.route(client, Role::Leader(partition), ApiKey::AlterReplicaLogDirs, 1..=i16::MAX, choice)?;
+        let request = log_dirs::move_request(&self.topic, partition as i32, directory);
+        let result =
+            ask!(self, AlterReplicaLogDirs, request, route).results.pop().and_then(|mut topic| topic.partitions.pop());
+        match from_error_code(result.ok_or(Unknown::NO_RESULT)?.error_code) {
+            // The replica may be opening or stopping.
+            E::ReplicaNotAvailable => Err(Unknown(E::ReplicaNotAvailable)),
+            error => route.ended(error, || Some(Success::Done)),
+        }
+    }
+
+    /// Returns the leader's copies of a log once its move has ended, or is overdue.
+    pub(super) async fn await_move(&self, partition: usize, awaited: &Move, choice: u16) -> Result<Sent, Unknown> {
+        let route = self.route(0, Role::Leader(partition), ApiKey::DescribeLogDirs, 1..=i16::MAX, choice)?;
+        while self.is_undisturbed() {
+            let asked = self.now();
+            let response = ask!(self, DescribeLogDirs, DescribeLogDirsRequest { topics: None }, route);
+            let copies = log_dirs::copies(&response, &self.topic, partition as i32);
+            if log_dirs::has_arrived(&copies, &awaited.directory) || self.is_overdue(awaited.began, asked)? {
+                return route.ended(E::None, || Some(Success::Copies(copies)));
+            }
+            self.driver.caller.env.sleep(MOVE_POLL).await;
+        }
+        Err(Unknown(E::NotLeaderOrFollower))
     }
 
     /// Reads a partition from its start, with both isolation levels.

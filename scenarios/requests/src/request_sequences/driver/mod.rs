@@ -4,6 +4,7 @@ mod events;
 mod groups;
 mod logs;
 mod progress;
+mod reconciliation;
 mod roles;
 mod session;
 mod settings;

@@ -31,7 +31,7 @@ pub(super) struct Progress {
     /// The broker that got the last request.
     pub(super) broker: Option<NodeId>,
     /// The states that explain all results so far. Overlapping requests can leave more than one.
-    models: Vec<Model>,
+    pub(super) models: Vec<Model>,
 }
 
 impl Progress {
@@ -54,6 +54,12 @@ impl Progress {
                 && !session.can_cause(event)
             {
                 continue;
+            }
+            if drawn.operation == Operation::Reconcile {
+                if let Some((step, version, _)) = held.take() {
+                    self.take(session, &step, version).await?;
+                }
+                Box::pin(self.reconcile(session, drawn.version)).await?;
             }
 
             let mut steps = self.plan(&drawn.operation, session.driver.caller.env.wall().0);
@@ -90,7 +96,7 @@ impl Progress {
 
     /// Sends one request or causes one event, and compares the cluster with the models.
     async fn take(&mut self, session: &mut Session<'_>, step: &Step, version: u16) -> Result<(), Stop> {
-        let timing = self.apply(session, step, version).await?;
+        let (timing, _) = self.apply(session, step, version).await?;
         let compared = self.compare(session, timing, step.has_late_effect()).await;
 
         // The wait for the effect of an event ends once an open transaction may time out. A difference that is still
@@ -100,11 +106,17 @@ impl Progress {
         if !is_cut_short || !session.can_cause(Event::Timeouts) {
             return compared;
         }
-        let timing = self.apply(session, &Step::Event(Event::Timeouts), version).await?;
+        let (timing, _) = self.apply(session, &Step::Event(Event::Timeouts), version).await?;
         self.compare(session, timing, true).await
     }
 
-    async fn apply(&mut self, session: &mut Session<'_>, step: &Step, version: u16) -> Result<Timing, Stop> {
+    /// Sends one request or causes one event, and checks only its result.
+    pub(super) async fn apply(
+        &mut self,
+        session: &mut Session<'_>,
+        step: &Step,
+        version: u16,
+    ) -> Result<(Timing, Reply), Stop> {
         let sent = session.now();
         let reply = match step {
             Step::Event(event) => {
@@ -120,7 +132,7 @@ impl Progress {
         // The timeouts are the purpose of that event, and the model has no open transaction after it.
         let applied = self.models.iter().map(|model| applied(model, &[(step, &reply)], timing)).collect();
         self.keep(session, applied, !matches!(step, Step::Event(_)))?;
-        Ok(timing)
+        Ok((timing, reply))
     }
 
     /// Sends two requests on different connections. The cluster may handle them in either order.
@@ -160,7 +172,12 @@ impl Progress {
     }
 
     /// Compares the cluster with the models. A late effect is awaited.
-    async fn compare(&mut self, session: &mut Session<'_>, timing: Timing, is_late: bool) -> Result<(), Stop> {
+    pub(super) async fn compare(
+        &mut self,
+        session: &mut Session<'_>,
+        timing: Timing,
+        is_late: bool,
+    ) -> Result<(), Stop> {
         let deadline = session.now() + SETTLING;
         let mut pause = Duration::from_millis(5);
         loop {
@@ -192,7 +209,8 @@ impl Progress {
     }
 
     fn is_judged(&self, session: &Session<'_>, now: MonoTime) -> bool {
-        session.is_undisturbed() && !self.models.iter().any(|model| model.may_time_out(now))
+        session.is_undisturbed()
+            && !self.models.iter().any(|model| model.may_time_out(now) || model.may_lose_transaction())
     }
 
     /// Keeps the models that agree with the cluster.

@@ -3,13 +3,15 @@
 use super::super::model::Model;
 use super::super::operations::{PRODUCERS, Protocol, Role};
 use super::super::steps::{Reply, Snapshot, Step};
-use super::Driver;
+use super::groups::{Beat, HAS_PATTERNS};
+use super::{Driver, SETTLING};
 use crate::client::{Disruption, Unknown, ask};
 use broker_types::{ErrorCode as E, GroupId, LeaderEpoch, MonoTime, NodeId, TopicId, TopicName, Uuid};
 use broker_wire::api_versions::highest_common_version;
 use broker_wire::messages::convert::text;
 use broker_wire::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
 use broker_wire::{Request, Response};
+use checker::SimTime;
 use reports::FaultKind;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -115,7 +117,23 @@ impl<'a> Session<'a> {
         self.terms = self.present_terms();
         let removes_unused_groups =
             !self.driver.controls_cluster && caller.scene.shared.behavior().deletes_groups_with_topics;
-        Ok(Model::new(self.driver.settings.rules(can_bump_epochs, removes_unused_groups), idempotent))
+        // Another broker may have other assignors.
+        let has_patterns = !self.driver.is_black_box
+            && highest_common_version(ApiKey::ConsumerGroupHeartbeat, &self.versions) >= Some(HAS_PATTERNS);
+        Ok(Model::new(self.driver.settings.rules(can_bump_epochs, has_patterns, removes_unused_groups), idempotent))
+    }
+
+    /// Whether the brokers had to finish background work by the time `asked`, if the work began at `began`.
+    pub(super) fn is_overdue(&self, began: MonoTime, asked: MonoTime) -> Result<bool, Unknown> {
+        let caller = &self.driver.caller;
+        let since = SimTime(caller.scene.now().0.saturating_sub(self.now().since(began).as_nanos() as u64));
+        let waited = asked.since(began);
+        match caller.background_limit(since) {
+            Some(limit) => Ok(waited > limit),
+            None if *caller.scene.stop.borrow() => Err(Unknown(E::RequestTimedOut)),
+            None if waited > SETTLING && !self.driver.controls_cluster => Err(Unknown(E::RequestTimedOut)),
+            None => Ok(waited > SETTLING),
+        }
     }
 
     /// Aborts the open transactions, and deletes the topic.
@@ -154,6 +172,8 @@ impl<'a> Session<'a> {
                 self.list_offset(partition, is_latest, is_committed, choice).await
             }
             Step::DeleteRecords { partition, before } => self.delete_records(client, partition, before, choice).await,
+            Step::MoveLog { partition, ref directory } => self.move_log(client, partition, directory, choice).await,
+            Step::AwaitMove { partition, ref awaited } => self.await_move(partition, awaited, choice).await,
             Step::InitProducer { producer, claim, .. } => self.init_producer(client, producer, claim, choice).await,
             Step::AddToTransaction(transactor, target) => {
                 self.add_to_transaction(client, transactor, target, choice).await
@@ -170,16 +190,19 @@ impl<'a> Session<'a> {
             Step::Join { ref member, ref others } if member.protocol == Protocol::Classic => {
                 self.rebalance(member, others.as_deref(), choice).await
             }
-            Step::Join { ref member, .. } => self.group_heartbeat(client, member, 0, choice).await,
+            Step::Join { ref member, .. } => self.group_heartbeat(client, member, Beat::Join, choice).await,
             Step::Heartbeat(ref member) if member.protocol == Protocol::Classic => {
                 self.heartbeat(client, member, choice).await
             }
-            Step::Heartbeat(ref member) => self.group_heartbeat(client, member, member.epoch, choice).await,
+            Step::Heartbeat(ref member) => self.group_heartbeat(client, member, Beat::Stay, choice).await,
+            Step::Subscribe(ref member, subscription) => {
+                self.group_heartbeat(client, member, Beat::Subscribe(subscription), choice).await
+            }
             Step::Leave { ref member, .. } if member.protocol == Protocol::Classic => {
                 self.leave(client, member, choice).await
             }
             Step::Leave { ref member, is_temporary } => {
-                self.group_heartbeat(client, member, if is_temporary { -2 } else { -1 }, choice).await
+                self.group_heartbeat(client, member, Beat::Leave { is_temporary }, choice).await
             }
             Step::Event(_) => Err(Unknown::NO_RESULT),
         }

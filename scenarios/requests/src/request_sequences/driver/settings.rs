@@ -58,7 +58,7 @@ impl Settings {
             / 2
     }
 
-    pub(super) fn rules(&self, can_bump_epochs: bool, removes_unused_groups: bool) -> Rules {
+    pub(super) fn rules(&self, can_bump_epochs: bool, has_patterns: bool, removes_unused_groups: bool) -> Rules {
         let limits_groups = |key: &String| {
             key.starts_with("group.")
                 && ["max.size", "protocols", "policy", "max.groups"].iter().any(|end| key.ends_with(end))
@@ -66,6 +66,7 @@ impl Settings {
         Rules {
             can_bump_epochs,
             removes_unused_groups,
+            spreads_partitions: has_patterns && !self.0.contains_key("group.consumer.assignors"),
             verifies_partitions: !self.is_off("transaction.partition.verification.enable"),
             limits_groups: self.0.keys().any(limits_groups)
                 || self.classic_session() < self.time("group.min.session.timeout.ms", 6000),

@@ -1,6 +1,6 @@
 //! The group of a sequence: its offsets, and its members of any protocol.
 
-use super::super::operations::{MEMBERS, PRODUCERS, Protocol};
+use super::super::operations::{MEMBERS, PRODUCERS, Protocol, Subscription, Topics};
 use super::super::steps::{CommittedOffset, Member, OffsetCommit, Reply, Snapshot, Success};
 use super::{Checked, Required, Rules, Timing, is_error};
 use broker_types::lean::{LeanMap, LeanSet};
@@ -15,6 +15,15 @@ struct Joined {
     /// No rebalance waits for it, and it has not left temporarily. Otherwise, the coordinator may remove it at any
     /// time.
     is_settled: bool,
+    subscription: Subscription,
+}
+
+/// A member that may be in a consumer group.
+pub(in super::super) struct Participant {
+    pub(in super::super) member: Member,
+    pub(in super::super) subscription: Subscription,
+    /// The member has left temporarily, so the coordinator reserves its partitions.
+    pub(in super::super) is_away: bool,
 }
 
 /// An offset, and its position in the order of all commits.
@@ -63,6 +72,16 @@ impl Group {
 
     pub(super) fn has_joined(&self, member: &Member) -> bool {
         self.joined.contains_key(&member.id)
+    }
+
+    pub(super) fn participants(&self) -> Vec<Participant> {
+        let of = |protocol| self.joined.values().filter(move |joined| joined.member.protocol == protocol);
+        let participant = |joined: &Joined| Participant {
+            member: joined.member.clone(),
+            subscription: joined.subscription,
+            is_away: joined.member.protocol == Protocol::Consumer && !joined.is_settled,
+        };
+        of(Protocol::Consumer).chain(of(Protocol::Classic)).map(participant).collect()
     }
 
     /// Whether the group may have neither members nor offsets.
@@ -131,7 +150,7 @@ impl Group {
             if let Some(id) = replaced.map(|old| old.member.id.clone()) {
                 self.remove(&id);
             }
-            self.hear(member, *is_settled, timing);
+            self.hear(member, *is_settled, Subscription::default(), timing);
         }
         if member.protocol == Protocol::Classic && self.joined.values().all(|joined| joined.is_settled) {
             self.departed.clear();
@@ -146,10 +165,31 @@ impl Group {
         }
         self.recognizes(member, timing.returned).check(reply, timing)?;
         if let (Ok(Success::Members(heard)), Some(joined)) = (reply, self.joined.get(&member.id)) {
-            let is_settled = joined.is_settled;
-            heard.iter().for_each(|(member, _)| self.hear(member, is_settled, timing));
+            let Joined { is_settled, subscription, .. } = *joined;
+            heard.iter().for_each(|(member, _)| self.hear(member, is_settled, subscription, timing));
         }
         Ok(())
+    }
+
+    pub(super) fn subscribe(
+        &mut self,
+        member: &Member,
+        subscription: Subscription,
+        reply: &Reply,
+        timing: Timing,
+    ) -> Checked {
+        self.heartbeat(member, reply, timing)?;
+        if let (Ok(_), Some(joined)) = (reply, self.joined.get_mut(&member.id)) {
+            joined.subscription = subscription;
+            self.begin_rebalance();
+        }
+        Ok(())
+    }
+
+    /// The topic was deleted, so no member owns a partition.
+    pub(super) fn forget_partitions(&mut self) {
+        let joined = self.joined.values_mut().map(|joined| &mut joined.member);
+        joined.chain(self.clients.iter_mut().flatten()).for_each(|member| member.owned.clear());
     }
 
     pub(super) fn leave(&mut self, member: &Member, is_temporary: bool, reply: &Reply, timing: Timing) -> Checked {
@@ -170,9 +210,10 @@ impl Group {
         Ok(())
     }
 
-    fn hear(&mut self, member: &Member, is_settled: bool, timing: Timing) {
+    fn hear(&mut self, member: &Member, is_settled: bool, subscription: Subscription, timing: Timing) {
         self.clients[member.client] = Some(member.clone());
-        self.joined.insert(member.id.clone(), Joined { member: member.clone(), heard: timing.sent, is_settled });
+        self.joined
+            .insert(member.id.clone(), Joined { member: member.clone(), heard: timing.sent, is_settled, subscription });
     }
 
     fn remove(&mut self, id: &String) {
@@ -232,8 +273,13 @@ impl Group {
     }
 
     pub(super) fn delete_offset(&mut self, partition: i32, reply: &Reply, timing: Timing) -> Checked {
-        let subscribes = |member: &Member| matches!(member.protocol, Protocol::Classic | Protocol::Consumer);
-        let required = if self.certain(timing.returned).any(subscribes) {
+        // The coordinator resolves a pattern in the background, so only a name counts at once.
+        let subscribes = |joined: &Joined| {
+            matches!(joined.member.protocol, Protocol::Classic | Protocol::Consumer)
+                && joined.subscription.topics == Topics::Name
+                && self.is_certain(joined, timing.returned)
+        };
+        let required = if self.joined.values().any(subscribes) {
             Required::Error("a member subscribes to the topic")
         } else {
             Required::success_if(self.is_empty && self.offsets.contains_key(&partition))

@@ -1,7 +1,8 @@
 //! The records of one partition, and the sequence numbers of its producers.
 
-use super::super::steps::{Batch, Identity, Read, ReadLog, Record, Reply, Success};
+use super::super::steps::{Batch, Identity, Move, Read, ReadLog, Record, Reply, Success, describe};
 use super::{Checked, Required, Timing, expect_offset, is_error};
+use crate::client::log_dirs::has_arrived;
 use broker_types::ErrorCode;
 use broker_types::lean::LeanMap;
 
@@ -61,6 +62,10 @@ pub(super) struct Log {
     /// A broker stores the log start only periodically, so the leader after a restart can have a lower one.
     may_move_start: bool,
     has_restarted: bool,
+    /// The move that the present leader must finish.
+    pub(super) pending_move: Option<Move>,
+    /// A leader may have rebuilt the state of the producers from the records that it has copied to another directory.
+    has_moved: bool,
 }
 
 impl Log {
@@ -94,9 +99,11 @@ impl Log {
             // A snapshot has only the last batch of each producer, so a broker that has restarted may have forgotten
             // the others.
             let is_last = self.next_sequence(identity) == sequence + same.records.len() as i32;
+            // A log that has moved lacks the batches that a deletion or the cleaner had removed.
+            let may_lack_batch = self.has_moved && (self.is_compacted || same.offset < self.deleted_below);
             return Place::Duplicate {
                 offset: same.offset,
-                must_recognize: is_current && (is_last || !self.has_restarted),
+                must_recognize: is_current && (is_last || !(self.has_restarted || may_lack_batch)),
             };
         }
         Place::New(if !is_current {
@@ -112,10 +119,12 @@ impl Log {
         })
     }
 
-    /// A replica that was down knows only the producers of the records that it has copied since (`producer-trimmed`).
+    /// A replica that was down, or a log that has moved, knows only the producers of the records that it has copied
+    /// (`producer-trimmed`).
     fn may_have_forgotten(&self, producer: i64) -> bool {
         let own = self.batches.iter().filter(|(identity, _)| identity.id == producer).flat_map(|(_, batches)| batches);
-        self.has_restarted && own.map(|batch| batch.offset).max().is_some_and(|last| last < self.deleted_below)
+        (self.has_restarted || self.has_moved)
+            && own.map(|batch| batch.offset).max().is_some_and(|last| last < self.deleted_below)
     }
 
     pub(super) fn append(&mut self, batch: &Batch, offset: i64) -> Checked {
@@ -161,6 +170,35 @@ impl Log {
     pub(super) fn restart(&mut self) {
         self.may_move_start = true;
         self.has_restarted = true;
+        self.pending_move = None;
+    }
+
+    pub(super) fn begin_move(&mut self, directory: &str, reply: &Reply, timing: Timing) -> Checked {
+        Required::Success.check(reply, timing)?;
+        if reply.is_ok() {
+            self.pending_move = Some(Move { directory: directory.to_owned(), began: timing.sent });
+            self.has_moved = true;
+        }
+        Ok(())
+    }
+
+    pub(super) fn end_move(&mut self, reply: &Reply) -> Checked {
+        match (self.pending_move.take(), reply) {
+            (None, _) => Ok(()),
+            (Some(pending), Ok(Success::Copies(copies))) if has_arrived(copies, &pending.directory) => Ok(()),
+            (Some(pending), _) => Err(format!(
+                "the move to {} has not ended in time, and the leader has {}",
+                pending.directory,
+                describe(reply)
+            )),
+        }
+    }
+
+    /// A move does not copy deleted records, so the new log may not know their open transaction.
+    pub(super) fn may_lose_transaction(&self) -> bool {
+        let is_open_and_deleted =
+            |entry: &Entry| matches!(entry.fate, Fate::Open(_)) && entry.offset < self.deleted_below;
+        self.has_moved && self.entries.iter().any(is_open_and_deleted)
     }
 
     pub(super) fn delete_records(&mut self, before: i64, reply: &Reply, timing: Timing) -> Checked {

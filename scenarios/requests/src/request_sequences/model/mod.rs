@@ -3,6 +3,7 @@
 //! The model predicts whether a request succeeds, and what it changes. It does not predict error codes: any error must
 //! leave the state as it was. Where Kafka's rules permit both results, the model follows the response.
 
+mod assignment;
 mod group;
 mod log;
 mod planning;
@@ -10,6 +11,8 @@ mod producer;
 
 #[cfg(test)]
 mod tests;
+
+pub(super) use group::Participant;
 
 use super::operations::{Event, PARTITIONS, PRODUCERS, Protocol};
 use super::steps::{Batch, Identity, OffsetCommit, Reply, Snapshot, Step, Success, Target, Transactor, describe};
@@ -29,6 +32,8 @@ pub(super) struct Rules {
     pub(super) can_bump_epochs: bool,
     /// `transaction.partition.verification.enable`.
     pub(super) verifies_partitions: bool,
+    /// Consumer groups have patterns and Kafka's assignors, so the spread of their partitions is prescribed.
+    pub(super) spreads_partitions: bool,
     /// A setting limits the size or the protocols of groups.
     pub(super) limits_groups: bool,
     /// Other clients delete topics, and each deletion makes the coordinator remove its unused groups.
@@ -86,6 +91,8 @@ impl Required {
 pub(super) struct Model {
     rules: Rules,
     logs: [Log; PARTITIONS],
+    /// The number of partitions of the topic.
+    partitions: i32,
     /// The producer without a transactional id.
     idempotent: Identity,
     producers: [Producer; PRODUCERS],
@@ -97,7 +104,15 @@ pub(super) struct Model {
 impl Model {
     pub(super) fn new(rules: Rules, idempotent: Identity) -> Self {
         let group = Group::new(rules.session);
-        Model { rules, logs: Default::default(), idempotent, producers: Default::default(), group, counter: 0 }
+        Model {
+            rules,
+            logs: Default::default(),
+            partitions: PARTITIONS as i32,
+            idempotent,
+            producers: Default::default(),
+            group,
+            counter: 0,
+        }
     }
 
     /// The protocols by which the group has had members.
@@ -109,6 +124,11 @@ impl Model {
     pub(super) fn may_time_out(&self, now: MonoTime) -> bool {
         let began = self.producers.iter().filter_map(|producer| producer.began);
         began.min().is_some_and(|began| now.since(began) > self.rules.transaction_timeout / 2)
+    }
+
+    /// Whether the move of a log may have made its leader forget an open transaction.
+    pub(super) fn may_lose_transaction(&self) -> bool {
+        self.logs.iter().any(Log::may_lose_transaction)
     }
 
     /// Checks the result of a step, and applies its effect.
@@ -123,6 +143,8 @@ impl Model {
                 expect_offset(if *is_latest { log.readable_end(*is_committed) } else { log.start }, reply)
             }
             Step::DeleteRecords { partition, before } => self.logs[*partition].delete_records(*before, reply, timing),
+            Step::MoveLog { partition, directory } => self.logs[*partition].begin_move(directory, reply, timing),
+            Step::AwaitMove { partition, .. } => self.logs[*partition].end_move(reply),
             Step::InitProducer { producer, claim, bumps_epoch } => {
                 self.producers[*producer].init(*claim, *bumps_epoch, reply, timing)?;
                 if reply.is_ok() {
@@ -149,6 +171,7 @@ impl Model {
             Step::DeleteGroup => self.group.delete(reply, timing),
             Step::Join { member, .. } => self.group.join(member, self.rules, reply, timing),
             Step::Heartbeat(member) => self.group.heartbeat(member, reply, timing),
+            Step::Subscribe(member, subscription) => self.group.subscribe(member, *subscription, reply, timing),
             Step::Leave { member, is_temporary } => self.group.leave(member, *is_temporary, reply, timing),
             Step::Event(event) => {
                 self.undergo(*event);
@@ -243,7 +266,9 @@ impl Model {
         match event {
             Event::Recreate { is_compacted } => {
                 self.logs = std::array::from_fn(|_| Log::new(is_compacted));
+                self.partitions = PARTITIONS as i32;
                 self.group.delete_offsets();
+                self.group.forget_partitions();
                 self.producers.iter_mut().for_each(Producer::forget_partitions);
             }
             Event::Restart { .. } => {
@@ -254,6 +279,7 @@ impl Model {
                 self.undergo(Event::Recreate { is_compacted: false });
                 self.group.restart();
             }
+            Event::AddPartitions { count } => self.partitions = count,
             Event::Pause | Event::Hold { .. } => {}
             Event::Timeouts => {
                 for producer in 0..PRODUCERS {

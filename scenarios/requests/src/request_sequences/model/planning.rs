@@ -1,11 +1,13 @@
 //! Turns an operation into requests, with the values that it stands for in the model's state.
 
 use super::super::operations::{
-    Commit, Content, Epoch, InTransaction, Join, Operation, Position, Protocol, Sequence, Write, Writer,
+    Commit, Content, Epoch, Event, InTransaction, Join, Operation, PARTITIONS, Position, Protocol, Sequence, Write,
+    Writer,
 };
 use super::super::steps::{Batch, CommittedOffset, Identity, Member, OffsetCommit, Record, Step, Target, Transactor};
 use super::Model;
 use bytes::Bytes;
+use scenarios_runner::node_names::log_dir;
 
 /// See [`Content::Long`].
 const LONG_BYTES: usize = 4097;
@@ -41,6 +43,10 @@ impl Model {
             Operation::DeleteRecords { partition, position } => {
                 Step::DeleteRecords { partition, before: self.offset(partition, position) }
             }
+            Operation::MoveLog { partition, directory } => Step::MoveLog { partition, directory: log_dir(directory) },
+            Operation::AwaitMove { partition } => {
+                Step::AwaitMove { partition, awaited: self.logs[partition].pending_move.clone()? }
+            }
             Operation::InitProducer { producer, claim, bumps_epoch } => Step::InitProducer {
                 producer,
                 claim: claim.and_then(|epoch| Some(self.producers[producer].transactor(producer, epoch)?.identity)),
@@ -50,7 +56,7 @@ impl Model {
                 Step::EndTransaction { transactor: self.producers[producer].transactor(producer, epoch)?, commit }
             }
             Operation::Commit(ref commit) => Step::Commit(self.offset_commit(commit, earlier)?),
-            Operation::DeleteOffset { partition } => Step::DeleteOffset { partition },
+            Operation::DeleteOffset { partition } => Step::DeleteOffset { partition: self.partition(partition) },
             Operation::DeleteGroup => Step::DeleteGroup,
             Operation::Join(ref join) => self.join(join),
             Operation::Heartbeat { member, shift } => Step::Heartbeat(self.member(member, shift)?),
@@ -59,8 +65,21 @@ impl Model {
                 let can_return = member.instance.is_some() && member.protocol == Protocol::Consumer;
                 Step::Leave { member, is_temporary: is_temporary && can_return }
             }
+            Operation::Subscribe { member, subscription } => {
+                let can_subscribe =
+                    |member: &Member| self.rules.spreads_partitions && member.protocol == Protocol::Consumer;
+                Step::Subscribe(self.member(member, 0).filter(can_subscribe)?, subscription)
+            }
+            // The driver chooses these requests, because each depends on the responses before it.
+            Operation::Reconcile => return None,
+            Operation::Event(Event::AddPartitions { count }) if count <= self.partitions => return None,
             Operation::Event(event) => Step::Event(event),
         })
+    }
+
+    /// The drawn partition `PARTITIONS` stands for the first one that does not exist.
+    fn partition(&self, drawn: i32) -> i32 {
+        if drawn == PARTITIONS as i32 { self.partitions } else { drawn }
     }
 
     fn offset(&self, partition: usize, position: Position) -> i64 {
@@ -146,7 +165,7 @@ impl Model {
         Some(OffsetCommit {
             member: commit.member.and_then(|(member, shift)| self.member(member, shift)),
             transactor,
-            partition: commit.partition,
+            partition: self.partition(commit.partition),
             value: CommittedOffset { offset: commit.offset, metadata: self.text(commit.metadata) },
             refused,
         })
@@ -171,8 +190,9 @@ impl Model {
                 // Two clients share an instance id.
                 instance: (join.is_static && has_instances).then(|| format!("instance-{}", client / 2)),
                 epoch: 0,
+                owned: Vec::new(),
             },
-            |old| Member { epoch: 0, ..old },
+            |old| Member { epoch: 0, owned: Vec::new(), ..old },
         );
 
         let rejoins = |other: &&Member| {

@@ -1,11 +1,12 @@
 //! Results that the model accepts, and similar ones that it rejects.
 
-use super::super::operations::{Event, Protocol, Role};
+use super::super::operations::{Event, Protocol, Role, Subscription, Topics};
 use super::super::steps::{
-    Batch, CommittedOffset, DescribedProducer, Identity, Member, OffsetCommit, Read, ReadLog, Record, Reply, Snapshot,
-    Step, Success, Target, Transactor,
+    Batch, CommittedOffset, DescribedProducer, Identity, Member, Move, OffsetCommit, Read, ReadLog, Record, Reply,
+    Snapshot, Step, Success, Target, Transactor,
 };
 use super::{Checked, Model, Rules, Timing};
+use crate::client::log_dirs::LogCopy;
 use broker_types::{ErrorCode, MonoTime};
 use broker_wire::record_batch::Compression;
 use std::time::Duration;
@@ -25,6 +26,7 @@ fn rules() -> Rules {
     Rules {
         can_bump_epochs: true,
         verifies_partitions: true,
+        spreads_partitions: true,
         limits_groups: false,
         removes_unused_groups: false,
         max_metadata_bytes: 4096,
@@ -154,7 +156,14 @@ fn the_later_commit_wins_although_the_transaction_ends_after_it() {
 
 #[test]
 fn a_member_stays_until_it_leaves_or_may_have_timed_out() {
-    let member = Member { client: 0, protocol: Protocol::Consumer, id: "one".to_owned(), instance: None, epoch: 1 };
+    let member = Member {
+        client: 0,
+        protocol: Protocol::Consumer,
+        id: "one".to_owned(),
+        instance: None,
+        epoch: 1,
+        owned: Vec::new(),
+    };
     let join =
         (Step::Join { member: member.clone(), others: None }, Ok(Success::Members(vec![(member.clone(), true)])));
     let leave = (Step::Leave { member: member.clone(), is_temporary: false }, DONE);
@@ -170,7 +179,14 @@ fn a_member_stays_until_it_leaves_or_may_have_timed_out() {
 
 #[test]
 fn a_joining_member_may_appear_late_but_not_return() {
-    let member = Member { client: 0, protocol: Protocol::Classic, id: "one".to_owned(), instance: None, epoch: 1 };
+    let member = Member {
+        client: 0,
+        protocol: Protocol::Classic,
+        id: "one".to_owned(),
+        instance: None,
+        epoch: 1,
+        owned: Vec::new(),
+    };
     let join = (Step::Join { member: member.clone(), others: None }, Ok(Success::Members(vec![(member, false)])));
     let mut model = after(&[join]).unwrap();
     let mut agrees = |is_listed: bool| {
@@ -213,7 +229,14 @@ fn only_aborted_records_of_a_compacted_topic_may_leave_a_gap_before_an_open_tran
 
 #[test]
 fn a_new_member_may_lose_its_id_only_with_an_unused_group_that_the_coordinator_can_remove() {
-    let new = Member { client: 0, protocol: Protocol::Classic, id: String::new(), instance: None, epoch: 0 };
+    let new = Member {
+        client: 0,
+        protocol: Protocol::Classic,
+        id: String::new(),
+        instance: None,
+        epoch: 0,
+        owned: Vec::new(),
+    };
     let join = Step::Join { member: new.clone(), others: None };
     let may_fail = |removes_unused_groups, earlier: &[(Step, Reply)], error| {
         let steps = [earlier, &[(join.clone(), Err(error))]].concat();
@@ -230,4 +253,76 @@ fn a_new_member_may_lose_its_id_only_with_an_unused_group_that_the_coordinator_c
     for used in [member, committed, pending] {
         assert!(after(&used).is_ok() && !may_fail(true, &used, ErrorCode::UnknownMemberId), "{used:?}");
     }
+}
+
+fn consumer(owned: &[i32]) -> Member {
+    Member {
+        client: 0,
+        protocol: Protocol::Consumer,
+        id: "one".to_owned(),
+        instance: None,
+        epoch: 1,
+        owned: owned.to_vec(),
+    }
+}
+
+fn move_log(directory: &str) -> (Step, Reply) {
+    (Step::MoveLog { partition: 0, directory: directory.to_owned() }, DONE)
+}
+
+#[test]
+fn the_subscribers_share_all_partitions_evenly() {
+    let model = after(&[(Step::Event(Event::AddPartitions { count: 4 }), DONE)]).unwrap();
+    let is_accepted = |first: &[i32], second: &[i32], topics| {
+        model.check_spread(&[(consumer(first), Topics::Name), (consumer(second), topics)]).is_ok()
+    };
+    assert!(is_accepted(&[0, 3], &[1, 2], Topics::Pattern));
+    assert!(!is_accepted(&[0, 1, 3], &[2], Topics::Pattern), "the shares are uneven");
+    assert!(!is_accepted(&[0, 1], &[1, 2], Topics::Pattern), "a partition has two owners");
+    assert!(!is_accepted(&[0], &[1], Topics::Pattern), "the new partitions have no owner");
+
+    assert!(is_accepted(&[0, 1, 2, 3], &[], Topics::Other));
+    assert!(!is_accepted(&[0, 3], &[1, 2], Topics::Other));
+}
+
+#[test]
+fn an_offset_can_be_deleted_once_no_member_subscribes_to_its_topic() {
+    let accepted = || Ok(Success::Members(vec![(consumer(&[]), true)]));
+    let may_delete = |topics| {
+        let steps = [
+            (Step::Join { member: consumer(&[]), others: None }, accepted()),
+            (Step::Subscribe(consumer(&[]), Subscription { topics, assignor: None }), accepted()),
+            (Step::Heartbeat(consumer(&[])), accepted()),
+            (Step::DeleteOffset { partition: 0 }, DONE),
+        ];
+        after(&steps).is_ok()
+    };
+    assert_eq!([Topics::Name, Topics::Other].map(may_delete), [false, true]);
+}
+
+#[test]
+fn a_log_must_end_in_the_directory_of_its_last_move() {
+    let is_accepted = |copies: &[(&str, bool)]| {
+        let copy = |(directory, is_future): &(&str, bool)| LogCopy {
+            directory: (*directory).to_owned(),
+            is_future: *is_future,
+        };
+        let awaited = Move { directory: "b".to_owned(), began: at(0).sent };
+        let wait = (Step::AwaitMove { partition: 0, awaited }, Ok(Success::Copies(copies.iter().map(copy).collect())));
+        after(&[move_log("a"), move_log("b"), wait]).is_ok()
+    };
+    assert!(is_accepted(&[("b", false)]));
+    assert!(!is_accepted(&[("a", false)]) && !is_accepted(&[("b", true)]));
+    assert!(!is_accepted(&[("b", false), ("a", true)]));
+}
+
+#[test]
+fn a_log_that_moves_forgets_a_producer_only_with_its_deleted_records() {
+    let deletion = (Step::DeleteRecords { partition: 0, before: 1 }, offset(1));
+    let is_written_twice = |between: &[(Step, Reply)]| {
+        let write = |at| [(produce(IDEMPOTENT, 0, None), offset(at))];
+        after(&[&write(0), between, &write(1)].concat()).is_ok()
+    };
+    assert!(is_written_twice(&[deletion, move_log("a")]));
+    assert!(!is_written_twice(&[move_log("a")]));
 }
