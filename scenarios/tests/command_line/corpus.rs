@@ -8,7 +8,7 @@ const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/corpus");
 fn a_stored_corpus_runs_as_a_folder_of_scenarios() {
     let user = User::new();
     std::os::unix::fs::symlink(STORED, user.0.path().join("kept")).unwrap();
-    user.sees("explore kept --runs 3 --no-shrink --out a", 0, &["3 runs over 3 scenarios", "The runs reached"]);
+    user.sees("explore kept --runs 3 --no-shrink --out a", 0, &["3 runs over 3 scenarios", "3 runs: 3 pass"]);
 
     let merged = user.json("merge a --out b");
     crate::schemas::assert_matches("explore", &merged);
