@@ -2,7 +2,7 @@
 
 use super::super::operations::{PARTITIONS, Protocol, Role, Subscription, Topics};
 use super::super::steps::{CommittedOffset, Member, OffsetCommit, Snapshot, Success};
-use super::session::{Route, Sent, Session};
+use super::session::{Beat, HAS_PATTERNS, Route, Sent, Session};
 use crate::client::{Unknown, ask};
 use broker_types::{ErrorCode as E, Offset};
 use broker_wire::consumer_protocol::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
@@ -32,17 +32,6 @@ const REVOCATION: Duration = Duration::from_secs(3600);
 const HAS_MEMBER_EPOCH: i16 = 9;
 /// The first version of OffsetCommit that names a topic by its id.
 const BY_ID: i16 = 10;
-/// The first version of ConsumerGroupHeartbeat with a pattern.
-pub(super) const HAS_PATTERNS: i16 = 1;
-
-/// The purpose of a heartbeat in the protocols of KIP-848, KIP-932 and KIP-1071.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Beat {
-    Join,
-    Stay,
-    Subscribe(Subscription),
-    Leave { is_temporary: bool },
-}
 
 fn ascending(partitions: impl Iterator<Item = i32>) -> Vec<i32> {
     let mut partitions: Vec<i32> = partitions.collect();

@@ -22,7 +22,7 @@ struct Turn {
 }
 
 impl Progress {
-    /// Repeats rounds of heartbeats until the group is stable with an even spread. Other kinds of groups are left alone.
+    /// Repeats rounds of heartbeats until the group is stable with an even spread. Leaves other groups alone.
     pub(super) async fn reconcile(&mut self, session: &mut Session<'_>, version: u16) -> Result<(), Stop> {
         let began = session.now();
         let mut turns = LeanMap::new();
@@ -78,7 +78,7 @@ impl Progress {
                     members.push((member.clone(), subscription.topics));
                     continue;
                 }
-                // The model excuses a classic member's removal in any rebalance, but this member has missed no deadline.
+                // The model excuses a classic member's removal in any rebalance, but this member was in time.
                 let is_punctual = |last: Turn| session.now().since(last.began) < CLASSIC_REBALANCE / 2;
                 if member.protocol == Protocol::Classic && last.is_some_and(is_punctual) {
                     return Err(Stop::Differs(format!("{member} has done its part, but got {}", describe(&reply))));

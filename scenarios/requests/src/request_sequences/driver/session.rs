@@ -1,9 +1,8 @@
 //! The names of one sequence, and the way of its requests to their brokers.
 
 use super::super::model::Model;
-use super::super::operations::{PRODUCERS, Protocol, Role};
+use super::super::operations::{PRODUCERS, Protocol, Role, Subscription};
 use super::super::steps::{Reply, Snapshot, Step};
-use super::groups::{Beat, HAS_PATTERNS};
 use super::{Driver, SETTLING};
 use crate::client::{Disruption, Unknown, ask};
 use broker_types::{ErrorCode as E, GroupId, LeaderEpoch, MonoTime, NodeId, TopicId, TopicName, Uuid};
@@ -21,6 +20,17 @@ const ATTEMPTS: u32 = 12;
 /// The steps after which a sequence cannot know the brokers' clocks, settings or versions.
 const UNTRACKED_STEPS: [FaultKind; 4] =
     [FaultKind::ClockStep, FaultKind::ClockSkew, FaultKind::Reconfigure, FaultKind::Upgrade];
+/// The first version of ConsumerGroupHeartbeat with a pattern.
+pub(super) const HAS_PATTERNS: i16 = 1;
+
+/// The purpose of a heartbeat in the protocols of KIP-848, KIP-932 and KIP-1071.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Beat {
+    Join,
+    Stay,
+    Subscribe(Subscription),
+    Leave { is_temporary: bool },
+}
 
 /// A request with its result.
 pub(super) struct Sent {

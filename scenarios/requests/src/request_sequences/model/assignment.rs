@@ -27,7 +27,7 @@ impl Model {
         owned.sort_unstable();
         if largest - smallest > 1 || !owned.into_iter().eq(0..self.partitions) {
             return Err(format!(
-                "the subscribers own {shares:?}, which is no even spread of {} partitions",
+                "the subscribers own {shares:?}, which is not an even spread of {} partitions",
                 self.partitions
             ));
         }
