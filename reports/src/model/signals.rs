@@ -8,7 +8,7 @@ use std::fmt::Write;
 use std::sync::LazyLock;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The part of Kafka that a signal belongs to. Corpora and shards store these numbers.
+/// The part of Kafka that a signal belongs to. Shards store these numbers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Feature {
     Replication,
@@ -131,11 +131,6 @@ pub struct Signals(Box<[Signal]>);
 impl Signals {
     pub fn iter(&self) -> impl Iterator<Item = Signal> {
         self.0.iter().copied()
-    }
-
-    #[must_use]
-    pub fn contains(&self, signal: Signal) -> bool {
-        self.0.binary_search(&signal).is_ok()
     }
 }
 

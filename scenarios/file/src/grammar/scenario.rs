@@ -82,7 +82,7 @@ impl Scenario {
 
     /// The name of a scenario that is generated from its seed.
     pub const SWARM: &str = "swarm";
-    /// The name of a mutation of a generated scenario.
+    /// The name of a mutated scenario in a stored corpus or shard.
     pub const VARIANT: &str = "variant";
 
     pub fn share_groups(&self) -> impl Iterator<Item = &crate::ShareConsume> {
