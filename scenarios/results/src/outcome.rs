@@ -79,7 +79,15 @@ impl Attempt {
 }
 
 impl Outcome {
-    pub(crate) fn last_attempt(&self, input: usize) -> Option<&Attempt> {
-        self.attempts.iter().rfind(|attempt| attempt.input == input)
+    /// The last attempt of each request that was held back until the faults had ended, unless it was accepted. A 409
+    /// shows that an earlier attempt has had its effect.
+    pub fn refused_after_faults(&self) -> Vec<&Attempt> {
+        let mut tries = BTreeMap::<usize, Vec<&Attempt>>::new();
+        for attempt in self.attempts.iter().filter(|attempt| attempt.is_after_faults) {
+            tries.entry(attempt.input).or_default().push(attempt);
+        }
+        let has_conflict = |tries: &[&Attempt]| matches!(tries, [_, .., last] if last.status() == Some(409));
+        let last = tries.values().filter(|tries| !has_conflict(tries)).filter_map(|tries| tries.last().copied());
+        last.filter(|attempt| !attempt.is_accepted()).collect()
     }
 }

@@ -68,7 +68,9 @@ fn outcome(state: FinalState, delivered: &[usize]) -> Outcome {
 fn experiment(model: Model) -> impl Fn(&Variation) -> Result<Arc<Outcome>, String> {
     move |variation| {
         let applied = match &variation.pace {
-            Pace::AsGiven | Pace::Other => all(),
+            Pace::AsGiven => all(),
+            // Another rate changes how the partitions interleave.
+            Pace::Other => [1, 0].into_iter().chain(2..COUNT).collect(),
             Pace::Only(inputs) => inputs.clone(),
             Pace::Schedule(schedule) => schedule.iter().map(|(input, _)| *input).collect(),
         };
@@ -385,4 +387,61 @@ fn a_later_record_excuses_an_intermediate_total_but_not_another_event() {
     };
     assert_eq!(after(r#"{"type": "Total", "n": 5}"#), PASS);
     assert_eq!(after(r#"{"type": "Rejected", "n": 5}"#), ["retries:topic:out"]);
+}
+
+#[test]
+fn a_total_over_all_partitions_is_compared_in_the_order_of_the_run() {
+    fn running(applied: &[usize], reset_at: usize) -> FinalState {
+        let mut state = FinalState::default();
+        let total = |at: usize| {
+            applied[if at >= reset_at { reset_at } else { 0 }..=at].iter().map(|input| 100 + 7 * input).sum::<usize>()
+        };
+        table(
+            &mut state,
+            "entries",
+            (0..applied.len()).map(|at| format!(r#"{{"id": "payment-{}", "total": {}}}"#, applied[at], total(at))),
+        );
+        state
+    }
+    let model: Model = |applied, _| running(applied, COUNT);
+    let order = [2, 5, 8, 11, 0, 1, 3, 4, 6, 7, 9, 10];
+    assert_eq!(judge(model, &order), PASS);
+    assert_eq!(
+        judge_state(model, Settings::default(), &outcome(running(&order, 6), &order)),
+        ["retries:table:entries"]
+    );
+}
+
+#[test]
+fn an_endpoint_has_the_headers_and_the_responses_of_its_requests() {
+    fn post(state: &mut FinalState, input: usize, header: &str, status: u16) {
+        let request = format!("POST /charges HTTP/1.1\r\n{header}\r\n{}", payment(input));
+        state.add_request("gateway", request.as_bytes(), format!("HTTP/1.1 {status} \r\n\r\n").as_bytes());
+    }
+    let model: Model = |applied, _| {
+        let mut state = FinalState::default();
+        applied.iter().for_each(|input| post(&mut state, *input, "x-account: ann\r\n", 201));
+        state
+    };
+    let with = |applied: &[usize], header, status| {
+        let mut state = model(applied, 7);
+        post(&mut state, 4, header, status);
+        judge_state(model, Settings::default(), &outcome(state, &all()))
+    };
+    assert_eq!(with(&all(), "x-account: ann\r\n", 409), PASS);
+    assert_eq!(with(&all_but(4), "x-account: ann\r\n", 409), ["retries:endpoint:gateway"]);
+    assert_eq!(with(&all_but(4), "", 201), ["retries:endpoint:gateway"]);
+}
+
+#[test]
+fn a_lost_get_request_prevents_a_pass() {
+    let model: Model = |applied, time| {
+        let mut state = ledger(&all(), time);
+        applied.iter().for_each(|input| {
+            state.add_request("sms", format!("GET /send?text=payment-{input} HTTP/1.1\r\n\r\n").as_bytes(), b"")
+        });
+        state
+    };
+    assert_eq!(judge(model, &with_repeat(4)), PASS);
+    assert_eq!(judge(model, &all_but(4)), ["retries:query:sms"]);
 }

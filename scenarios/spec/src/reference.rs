@@ -80,8 +80,10 @@ impl RunSpec {
         reader: &Machine,
         failure: &Arc<Mutex<Option<String>>>,
     ) -> SharedExperiment {
-        let (calm, status, reader, failure) =
-            (self.without_faults(), options.status.clone(), reader.clone(), failure.clone());
+        let calm = self.without_faults();
+        let status = options.status.clone();
+        let reader = reader.clone();
+        let failure = failure.clone();
         Arc::new(move |variation: &Variation| {
             let mut spec = RunSpec { seed: variation.seed, ..calm.clone() };
             let later = spec.clients.goal_mut().map(|goal| goal.vary(variation)).unwrap_or_default();
@@ -117,7 +119,8 @@ impl RunSpec {
             return Ok(Some(found.clone()));
         }
 
-        let (reader, failure) = (self.machine.fork(), Arc::default());
+        let reader = self.machine.fork();
+        let failure = Arc::default();
         let settings = comparison.settings(matches!(self.clients, ClientSpec::RealTime(_)), &calm.expect.waive);
         let baseline = Baseline::learn(goal.inputs(), settings, &*self.experiment(options, &reader, &failure));
         failure.lock().unwrap_or_else(PoisonError::into_inner).take().map_or(Ok(()), Err)?;
@@ -159,7 +162,8 @@ impl RunSpec {
                 }
             }
             return unnoticed(
-                "In control runs that withheld one input, the final state was the same, so the check would not notice a loss.",
+                "In control runs that withheld one input, the final state was the same, so the check would \
+                 not notice a loss.",
             );
         }
         // The count of copies finds each loss, and a comparison without a baseline already prevents a pass.
@@ -168,7 +172,8 @@ impl RunSpec {
         }
 
         let count = goal.input_count();
-        let mut inputs = vec![count - 1, count / 2, 0];
+        // A check that only waits for the last result would notice the last input.
+        let mut inputs = vec![(count - 1) / 2, 0, count.saturating_sub(2)];
         inputs.dedup();
         for input in inputs {
             let mut spec = self.without_faults();
@@ -183,7 +188,8 @@ impl RunSpec {
             }
         }
         unnoticed(
-            "Your check did not fail in control runs that withheld one input from the application, so it would not notice a loss.",
+            "Your check did not fail in control runs that withheld one input from the application, so it would \
+             not notice a loss.",
         )
     }
 }

@@ -210,7 +210,7 @@ impl Client {
         self.0.send(&[header.as_flattened(), &[0], body.as_bytes()].concat()).await?;
 
         let header = self.0.peek(HEADER_BYTES).await?;
-        let (Some(length), Some(OP_MSG)) = (word(header, 0), word(header, 12)) else { return Err(Error::OtherServer) };
+        let [Some(length), Some(OP_MSG)] = [0, 12].map(|at| word(header, at)) else { return Err(Error::OtherServer) };
         self.0.peek(length as usize).await?;
         let message = self.0.received.split_to(length as usize);
         let response = body_of(&message).ok_or(Error::Malformed)?;

@@ -19,7 +19,7 @@ STEPS = {
     "kill": ['on = { event = "response", api = "OffsetCommit" }\nkill-command = { down = "1s" }'],
     "refusal": ['on = { event = "request", api = "Produce", nth = 3 }\nrefuse-requests = { api = "Produce", error = "UNKNOWN_SERVER_ERROR" }'],
 }
-TOKENS = ["MADEUP21abcdefghijkl", "MADEUP22abcdefghijkl", "MADEUP23abcdefghijkl", "MADEUP24abcdefghijkl"]
+TOKENS = [f"MADEUP2{n}abcdefghijkl" for n in range(6)]
 URL = "http://localhost:8080/orders"
 
 
@@ -34,9 +34,9 @@ INPUTS = {
     "request": f'{{\n  "url": "{URL}",\n  "value": {{"order": {{id}}}}\n}}\n',
     "anonymous": json.dumps({"url": URL, "value": {"product": "tea"}}),
     "secrets": json.dumps({
-        "url": f"{URL}?api_key={TOKENS[0]}&code={TOKENS[3]}",
+        "url": f"{URL}/{TOKENS[4]}?api_key={TOKENS[0]}&code={TOKENS[3]}",
         "headers": {"X-Api-Key": TOKENS[1], "Authorization": f"Bearer {TOKENS[2]}"},
-        "value": {"order": "o-{id}"},
+        "value": {"order": "o-{id}", "login": {"proof": TOKENS[5]}},
     }),
 }
 
@@ -67,6 +67,7 @@ def service(name, *words):
     long("refusal", "payments", "retry", "drops", "missing from topic invoices"),
     ("refusal", "request", "api", "dual-write", "1 request that was not accepted is in table orders, but missing from topic orders"),
     long("refusal", "request", "api", "stays-broken", "accepts no new request after the faults"),
+    long("refusal", "request", "api", "stays-invalid", "the response had the status 400"),
     long("refusal", "anonymous", "api", "forgetful", "is in table orders, but missing from topic orders"),
     long("refusal", "anonymous", "api", "dual-write", "orders differs from a run without faults"),
 ])
@@ -118,7 +119,7 @@ after = ["cache"]
 
 @pytest.mark.long
 @pytest.mark.parametrize(("dump", "wanted", "phrase"), [
-    ("cat $KAFKA_TRIAL_HOSTS/cache/data 2>/dev/null || true", 10, "the dump of cache"),
+    ("cat $KAFKA_TRIAL_DIR/data 2>/dev/null || true", 10, "the dump of cache"),
     ("echo no such table >&2; exit 3", 11, "its dump failed with exit code 3 (no such table)"),
 ])
 def test_a_service_can_name_a_command_that_dumps_it(folder, dump, wanted, phrase):

@@ -1,4 +1,4 @@
-"""The default check, which follows each input to the topics, tables and endpoints that receive it."""
+"""The default check with HTTP requests, endpoints, new partitions and stores that it cannot read."""
 
 import json
 import os
@@ -154,10 +154,9 @@ def test_a_store_that_cannot_be_read_needs_a_waiver_which_the_system_file_can_ho
 
 @pytest.mark.parametrize(("line", "why"), [
     ('{"url": "http://api:8080/{id}"}', "nothing in the simulation has the address api:8080"),
-    ('{"url": "http://localhost/", "value": 1}', "the input has no identifier"),
     ("order-1", "the application asked for no topic"),
 ])
-def test_an_input_that_cannot_be_followed_is_refused(folder, line, why):
+def test_an_input_that_cannot_be_delivered_is_refused(folder, line, why):
     (folder / "bad.jsonl").write_text(line)
     command = [os.environ["TRIAL"], "hunt", "--input", "bad.jsonl", "--", "true"]
     done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)

@@ -43,7 +43,7 @@ def test_the_correct_shop_passes(folder, runs, flags):
 
 
 @pytest.mark.parametrize(("scenario", "mode", "wanted", "phrase"), [
-    ("kill.toml", "counts", 10, "but with `15` without faults"),
+    ("kill.toml", "counts", 10, ", not 15"),
     ("calm.toml", "stamps", 11, "two runs without faults already differ"),
 ])
 def test_a_wrong_total_is_not_the_same_result(folder, scenario, mode, wanted, phrase):

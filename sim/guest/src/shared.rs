@@ -61,7 +61,8 @@ impl SharedVolumes {
     /// What guests have written. Each path begins with the source of its mount.
     #[must_use]
     pub fn written_files(&self) -> Vec<WrittenFile> {
-        let (mut names, mut contents) = (Vec::new(), BTreeMap::<u32, Vec<u8>>::new());
+        let mut names = Vec::new();
+        let mut contents = BTreeMap::<u32, Vec<u8>>::new();
         for (_, change) in &self.log().changes {
             match change {
                 SharedChange::Name { change } => names.push(change.clone()),

@@ -49,7 +49,7 @@ const TRIAL_MAY_IMPORT: &[(&str, &[&str])] = &[
     ("scenarios-agent", &["program"]),
     ("scenarios-apache", &["program", "host", "agent", "file", "runner"]),
     ("scenarios-system", &["program", "host", "file", "runner", "requests"]),
-    ("scenarios-results", &[]),
+    ("scenarios-results", &["program"]),
     ("scenarios-stores", &[]),
     (
         "scenarios-application",

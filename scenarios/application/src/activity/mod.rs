@@ -130,8 +130,10 @@ pub(crate) struct Activity {
     /// An input waits until the application has finished the others: the last request, or the record of a control run.
     pub(crate) holds_input: bool,
     /// The requests that each member has accepted from another one, and their total size.
-    pub(crate) accepted_requests: Vec<(usize, Vec<u8>)>,
+    pub(crate) accepted_requests: Vec<(usize, Vec<u8>, scenarios_system::processes::owner::ResponseBytes)>,
     pub(crate) accepted_bytes: u64,
+    /// A client has the id that Kafka Streams gives to those of its threads.
+    pub(crate) has_streams: bool,
     /// The groups of the cluster, when the state was last read.
     pub(crate) groups: Vec<String>,
     /// What the running `dump` commands have printed.
@@ -184,6 +186,7 @@ impl Activity {
             self.old_versions.note_supported(api);
         }
         let name = client_id.filter(|id| !id.is_empty()).unwrap_or("a client without an id");
+        self.has_streams |= api == ApiKey::ApiVersions && name.contains("-StreamThread-");
         let name = &name[..name.floor_char_boundary(NAME_LENGTH)];
         let name = self.clients.get_key_value(name).map_or_else(|| name.into(), |(known, _)| known.clone());
         *self.clients.entry(name.clone()).or_default() += 1;

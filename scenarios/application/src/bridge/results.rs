@@ -15,7 +15,8 @@ impl Bridge {
 
     /// Completes a reading of the stores, whose `dump` commands have ended with `exit`.
     pub(super) fn progress(&self, exit: &Exit) -> Progress {
-        let (clients, scene) = (&self.around.clients, &self.around.scene);
+        let clients = &self.around.clients;
+        let scene = &self.around.scene;
         stores::add_dumps(clients, exit);
         self.note_groups();
         let Some(Ok((baseline, _))) = clients.plan.goal.comparison().and_then(|comparison| comparison.baseline())

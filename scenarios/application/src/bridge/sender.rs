@@ -7,6 +7,7 @@ use bytes::BytesMut;
 use scenarios_results::{Attempt, Pace, Response};
 use scenarios_runner::phases::Setup;
 use scenarios_system::services::member::READY_TIME;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -14,8 +15,11 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The most bytes that are read of a response.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
-/// The pauses between the tries of the last request, in seconds. A pool can have several connections that a fault has broken.
+/// The pauses between the tries of the last request, in seconds. A pool can have several connections that a fault has
+/// broken.
 const LAST_PAUSES: [u64; 9] = [1, 1, 1, 1, 2, 4, 8, 16, 26];
+/// The most requests that wait for the end of the faults.
+const MAX_HELD: usize = 10;
 /// No further try of the last request begins after this time.
 const LAST_TRIES: Duration = Duration::from_secs(120);
 
@@ -28,7 +32,8 @@ struct Sender<'a> {
 
 /// Returns when each request has its response, or has timed out.
 pub(super) async fn send(setup: &Setup, clients: &ExternalClients, requests: &Requests) {
-    let (world, goal) = (&setup.cluster.world, &clients.plan.goal);
+    let world = &setup.cluster.world;
+    let goal = &clients.plan.goal;
     let Some(host) = setup.scene.shared.mailbox(|mailbox| Some(mailbox.instances.last()?.host)) else { return };
     world.start(host);
     let Some(env) = world.env(host) else { return };
@@ -39,8 +44,9 @@ pub(super) async fn send(setup: &Setup, clients: &ExternalClients, requests: &Re
     let sender = &Sender { setup, clients, requests, env };
     let is_scheduled = matches!(goal.variation.pace, Pace::Schedule(_));
     let mut arrivals = Vec::from_iter(goal.arrivals().into_iter().map(|(input, at)| (input, at.unwrap_or_default())));
-    // The last request shows whether the service works after the faults.
-    let last = if arrivals.len() > 1 && !is_scheduled { arrivals.pop() } else { None };
+    // The last requests show whether the service works after the faults.
+    let held = if is_scheduled { 0 } else { held_back(requests, &arrivals) };
+    let last = arrivals.split_off(arrivals.len() - held);
     if let Some(((first, _), others)) = arrivals.split_first() {
         sender.send_first(*first).await;
         let start = sender.env.mono();
@@ -56,13 +62,21 @@ pub(super) async fn send(setup: &Setup, clients: &ExternalClients, requests: &Re
             futures_util::future::join_all(sends).await;
         }
     }
-    clients.activity().holds_input = last.is_some();
+    clients.activity().holds_input = !last.is_empty();
     clients.activity().is_feeding = false;
 
-    if let Some((input, _)) = last {
+    for (input, _) in last {
         sender.send_last(input).await;
-        clients.activity().is_feeding = false;
     }
+    clients.activity().is_feeding = false;
+}
+
+/// The number of requests at the end that has each route which occurs in the last quarter.
+fn held_back(requests: &Requests, arrivals: &[(usize, Duration)]) -> usize {
+    let most = if arrivals.len() > 1 { (arrivals.len() / 4).clamp(1, MAX_HELD) } else { 0 };
+    let mut routes = BTreeSet::new();
+    let last = (1..).zip(arrivals.iter().rev().take(most));
+    last.filter(|(_, (input, _))| routes.insert(requests.all[*input].route())).last().map_or(0, |(count, _)| count)
 }
 
 impl Sender<'_> {

@@ -53,11 +53,9 @@ pub(super) async fn run(bridge: &mut Bridge, application: &Application) {
             return notices.failed_instance = Some(index);
         }
     };
-    let (start, used, feeding_time) = (
-        world.now(),
-        Duration::ZERO,
-        application.options.goal.feeding_time() + application.options.goal.variation.read_at,
-    );
+    let start = world.now();
+    let used = Duration::ZERO;
+    let feeding_time = application.options.goal.feeding_time() + application.options.goal.variation.read_at;
     let mut driver = Driver { bridge, guests, application, start, now: start, used, feeding_time, over_since: None };
     while !driver.is_over() {
         std::future::poll_fn(|cx| {

@@ -19,6 +19,9 @@ const FIELDS: &str = "url, method, headers, value";
 const PLACEHOLDER: &str = "{id}";
 /// Generated identifiers are so long that no other number is likely to equal one.
 const FIRST_ID: usize = 7_310_001;
+/// The least length of a token, and the number of requests from which on a word that they share is no id.
+const LONG_WORD: usize = 12;
+const SHARERS: usize = 5;
 const DEFAULT_COUNT: usize = 30;
 /// Without a rate, the input takes this long. It then outlasts a broker's session and three automatic commits.
 pub(super) const DEFAULT_TIME: Duration = Duration::from_secs(16);
@@ -51,7 +54,9 @@ fn values(file: &str) -> Vec<(usize, Result<&str, String>)> {
     let filled = file.replace(PLACEHOLDER, "1111");
     let array = filled.trim().strip_circumfix('[', ']');
     let mut rest = array.unwrap_or(&filled);
-    let (mut all, mut line, mut counted) = (Vec::new(), 1, 0);
+    let mut all = Vec::new();
+    let mut line = 1;
+    let mut counted = 0;
     loop {
         rest = rest.trim_start_matches(|letter: char| letter.is_whitespace() || array.is_some() && letter == ',');
         let start = rest.as_ptr().addr() - filled.as_ptr().addr();
@@ -69,6 +74,27 @@ fn values(file: &str) -> Vec<(usize, Result<&str, String>)> {
             }
         }
         rest = &rest[stream.byte_offset()..];
+    }
+}
+
+/// A random word in a path or a body is an id if only one request has it. Otherwise it may be a credential, as the
+/// token of a webhook is. The first `written` requests are those of the file.
+fn declare_shared_tokens(all: &[Request], written: usize) {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    all.iter().flat_map(Request::long_words).for_each(|word| *counts.entry(word).or_default() += 1);
+    // A JSON Web Token begins with the encoding of a brace and a quote.
+    let is_token = |word: &&str| {
+        (2 * counts[word] > all.len() || counts[word] >= SHARERS || word.starts_with("eyJ"))
+            && !word.contains(&FIRST_ID.to_string())
+    };
+    let tokens = BTreeSet::from_iter(all[..written].iter().flat_map(Request::long_words).filter(is_token));
+    for (index, token) in tokens.into_iter().enumerate() {
+        secrets::learn_request(
+            "the file of --input",
+            [(format!("word {}", index + 1).as_str(), token)].into_iter(),
+            "",
+            "",
+        );
     }
 }
 
@@ -125,6 +151,7 @@ impl Requests {
             }
             all.push(request);
         }
+        declare_shared_tokens(&all, values.len());
         Ok(Some(Requests { all, interval: interval.unwrap_or(DEFAULT_TIME / total as u32) }))
     }
 
@@ -214,6 +241,20 @@ impl Request {
             &format!("?{query}"),
             &self.body,
         );
+    }
+
+    /// The same for requests that one handler is likely to get: the parts of the path with a digit are left out.
+    pub(crate) fn route(&self) -> (&str, &str, u16, Vec<&str>) {
+        let path = self.path.split('?').next().unwrap_or_default();
+        let parts = path.split('/').filter(|part| !part.contains(|letter: char| letter.is_ascii_digit()));
+        (&self.method, &self.host, self.port, parts.collect())
+    }
+
+    /// The words of the path and of the body that are long enough for a token.
+    fn long_words(&self) -> BTreeSet<&str> {
+        let is_separator = |letter: char| letter.is_whitespace() || "\"'?&,:;{}[]<>".contains(letter);
+        let path = self.path.split('?').next().unwrap_or_default().split('/');
+        path.chain(self.body.split(is_separator)).filter(|word| word.len() >= LONG_WORD).collect()
     }
 
     /// The hosts that can get the request, each with its own port.

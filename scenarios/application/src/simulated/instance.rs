@@ -10,7 +10,7 @@ use scenarios_runner::cluster::mailbox::OUTSIDE_PORT;
 use scenarios_runner::node_names::node_name;
 use scenarios_system::Role;
 use scenarios_system::processes::host_names::Directory;
-use scenarios_system::processes::owner::{Event, Owner};
+use scenarios_system::processes::owner::{Event, Owner, ResponseBytes};
 use scenarios_system::processes::process::keep_end;
 use std::net::SocketAddrV4;
 use std::sync::Arc;
@@ -75,11 +75,11 @@ impl Owner for InstanceOwner {
         is_dump
     }
 
-    fn accepted_http_write(&self, request: &[u8]) {
+    fn accepted_http_request(&self, request: Vec<u8>, response: ResponseBytes) {
         let mut activity = self.clients.activity();
         if self.clients.plan.goal.reads_stores() && activity.accepted_bytes <= self.clients.plan.max_bytes {
             activity.accepted_bytes += request.len() as u64;
-            activity.accepted_requests.push((self.instance, request.to_vec()));
+            activity.accepted_requests.push((self.instance, request, response));
         }
     }
 }

@@ -51,7 +51,8 @@ pub fn reading_member(members: &[Member]) -> Member {
         // The variables of an image describe its own files. Values stay out of the script, because they can be secret.
         let is_own =
             |name: &str| member.container.is_none() || !["PATH", "HOME", "LANG", "LD_LIBRARY_PATH"].contains(&name);
-        let mut assignments = String::new();
+        let own_folder = if member.container.is_some() { DATA } else { "" };
+        let mut assignments = format!("KAFKA_TRIAL_DIR=\"$KAFKA_TRIAL_HOSTS\"/{}{own_folder} ", quote(&member.name));
         for (name, value) in member.environment.iter().filter(|(name, _)| is_own(name)) {
             let alias = format!("DUMP_{index}_{}", environment.len());
             assignments += &format!("{}=\"${alias}\" ", quote(name));
@@ -76,7 +77,8 @@ pub(crate) fn add_dumps(clients: &ExternalClients, exit: &Exit) {
     let is_whole = *exit == Exit::Code(0) && parts.clone().count() == dumps(clients.members()).count();
 
     for (member, _) in dumps(clients.members()) {
-        let (service, part) = (service_of(member), parts.next().unwrap_or_default());
+        let service = service_of(member);
+        let part = parts.next().unwrap_or_default();
         match part.iter().position(|byte| *byte == FAILURE) {
             _ if output.len() as u64 > clients.plan.max_bytes => {
                 state.add_unreadable(service, "its dump is larger than --max-size")
@@ -127,7 +129,6 @@ impl Reader {
         let members = self.clients.members();
         let mut stores =
             Stores { read_at: self.world.now().since(scenarios_runner::history::START), ..Stores::default() };
-        stores.servers.extend((0..self.hosts.len()).filter(|index| members[*index].dump.is_some()));
 
         let deadline = self.env.mono() + READ_TIME;
         let goal = &self.clients.plan.goal;
@@ -136,18 +137,27 @@ impl Reader {
         all_openings.extend(
             self.clients.activity().processes.openings.iter().map(|(server, openings)| (*server, openings.clone())),
         );
-        let mut unknown = LeanSet::new();
+        let mut unknown: LeanSet<_> = (0..self.hosts.len()).filter(|index| members[*index].dump.is_some()).collect();
         for ((index, port), openings) in
             all_openings.into_iter().filter(|((index, _), _)| members[*index].dump.is_none())
         {
             let member = &members[index];
             let is_http = openings.iter().any(|opening| is_http_request(opening));
             let protocol = openings.iter().find_map(|opening| Protocol::recognize(opening));
+            let name = member.service.as_ref().unwrap_or(&member.name);
+            let publishes = |opening: &Vec<u8>| {
+                String::from_utf8_lossy(opening)
+                    .to_ascii_uppercase()
+                    .lines()
+                    .any(|line| matches!(line.split(' ').next(), Some("PUBLISH" | "SPUBLISH")))
+            };
+            if protocol == Some(Protocol::Redis) && openings.iter().any(publishes) {
+                stores.state.add_unreadable(&format!("{name}/channels"), "Redis does not keep the messages of PUBLISH");
+            }
             let result = match protocol {
                 Some(protocol) => self.env.until(deadline, self.read_server(protocol, member, port, openings)).await,
                 None => Some(Err(Error::OtherServer)),
             };
-            let name = member.service.as_ref().unwrap_or(&member.name);
             match result {
                 Some(Err(Error::OtherServer)) if is_http || port == TELEMETRY_PORT => continue,
                 Some(Err(Error::OtherServer)) => {
@@ -216,7 +226,7 @@ impl Reader {
         all.into_iter().map(str::to_owned).collect()
     }
 
-    /// The other files of a server with an unknown protocol are covered by the requirement for that server.
+    /// The other files of a server with an unknown protocol are covered by its dump, or by its requirement.
     fn add_files(
         &self,
         state: &mut FinalState,

@@ -26,7 +26,8 @@ pub(crate) fn so_far<'a>(
     records: impl Iterator<Item = (&'a str, &'a Record)>,
 ) -> Outcome {
     let mut outcome = Outcome { attempts: activity.attempts.clone(), ..Outcome::default() };
-    for (topic, record) in records.filter(|(topic, _)| !is_of_streams(topic, &activity.groups)) {
+    let has_streams = activity.has_streams;
+    for (topic, record) in records.filter(|(topic, _)| !(has_streams && is_of_streams(topic, &activity.groups))) {
         let headers = record.headers.iter().map(|header| (&header.key[..], header.value.as_deref()));
         outcome.state.add_record(topic, (record.key.as_deref(), record.value.as_deref()), headers);
     }
@@ -34,10 +35,16 @@ pub(crate) fn so_far<'a>(
     let Some(stores) = &activity.stores else { return outcome };
     outcome.read_at = stores.read_at;
     outcome.state.extend(stores.state.clone());
-    for (index, request) in activity.accepted_requests.iter().filter(|(index, _)| !stores.servers.contains(index)) {
+    for (index, request, response) in
+        activity.accepted_requests.iter().filter(|(index, ..)| !stores.servers.contains(index))
+    {
         let member = &clients.members()[*index];
         let service = member.service.as_ref().unwrap_or(&member.name);
-        outcome.state.add_request(service, request);
+        outcome.state.add_request(
+            service,
+            request,
+            &response.lock().unwrap_or_else(std::sync::PoisonError::into_inner),
+        );
         if activity.accepted_bytes > clients.plan.max_bytes {
             outcome.state.add_unreadable(service, "the requests between services are larger than --max-size");
         }

@@ -9,7 +9,7 @@ use checker::RequirementKind::Application;
 use checker::{CheckResult, Reason, Requirement};
 use reports::impact::Kind;
 use reports::text::{counted, moment};
-use scenarios_results::{Outcome, RESULTS_COMPLETE, judge_last_request};
+use scenarios_results::{Outcome, RESULTS_COMPLETE, judge_recovery};
 use scenarios_runner::phases::NOT_REPEATABLE;
 use scenarios_system::Exit;
 use std::sync::Arc;
@@ -143,7 +143,12 @@ impl ExternalClients {
             activity.outcome = Some(outcome);
         }
         if goal.has_user_check {
-            judged.checks.extend(judge_last_request(&activity.attempts));
+            // Without a run to compare with, only these statuses show that a service does not work.
+            let requests = Outcome { attempts: activity.attempts.clone(), ..Outcome::default() };
+            let refused = requests.refused_after_faults().into_iter().filter(|attempt| attempt.is_unavailable());
+            judged
+                .checks
+                .extend(judge_recovery(&activity.attempts, &Vec::from_iter(refused.map(|attempt| attempt.input))));
             // The user's check decides what the number of copies cannot.
             judged.requirements = judged.requirements.into_iter().filter(|listed| listed.name != RESULT).collect();
             user_check::judge(&activity, doubt, &mut judged);

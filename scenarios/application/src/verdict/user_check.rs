@@ -12,7 +12,8 @@ use std::time::Duration;
 
 /// The pauses between its tries, in seconds. They add up to a minute.
 const PAUSES: [u64; 4] = [2, 6, 16, 36];
-/// A run without faults that serves as a reference or a control has only one try, so it waits this long for late results.
+/// A run without faults that serves as a reference or a control has only one try, so it waits this long for late
+/// results.
 const LATE_RESULTS: Duration = Duration::from_secs(60);
 const LATE_RESULTS_IN_REAL_TIME: Duration = Duration::from_secs(3);
 /// The time that the withheld record of a control run gets to reach its topic.

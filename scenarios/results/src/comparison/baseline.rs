@@ -4,6 +4,7 @@ use super::difference::{Difference, Differences, What};
 use super::numbering::{Positions, Rows, Sequences};
 use super::references::References;
 use super::rule::{Rule, Rules, inputs_in};
+use super::schedules;
 use super::settings::{Inputs, Settings};
 use super::variation::{Experiment, Pace, Variation};
 use crate::outcome::{Outcome, Servers};
@@ -26,6 +27,8 @@ pub struct Baseline {
     references: References,
     /// For each destination with rows that the user has not excluded.
     pub(crate) rules: Rules,
+    /// The rules between runs that have the same order, for the destinations in which that order decides a field.
+    pub(super) ordered: Rules,
     pub(crate) excluded: Vec<Destination>,
     /// Runs differ in which of these destinations gets an input, but not in the inputs that they get together.
     pub(crate) alternatives: Vec<Destination>,
@@ -83,6 +86,7 @@ impl Baseline {
             sequences: Sequences::default(),
             references: References::default(),
             rules: Rules::new(),
+            ordered: Rules::new(),
             excluded: Vec::new(),
             alternatives: Vec::new(),
         };
@@ -108,7 +112,39 @@ impl Baseline {
                 "without faults, the input changes no topic, store, endpoint or file{unread}{excluded}"
             ));
         }
+        if may_change_pace && !baseline.inputs.are_requests {
+            baseline.learn_ordered(experiment);
+        }
         Ok(baseline)
+    }
+
+    /// Repeats the first run in the same order, but with another seed and date. A field that is volatile otherwise,
+    /// and equal now, is a function of that order, as a running total over several partitions is.
+    fn learn_ordered(&mut self, experiment: Experiment<'_>) {
+        let is_open = |(destination, rule): &(&Destination, &Rule)| {
+            rule.is_result && rule.may_depend_on_order(&rows_in(&self.rows[0], destination))
+        };
+        let open = Vec::from_iter(self.rules.iter().filter(is_open));
+        if open.is_empty() {
+            return;
+        }
+        let ranks = open
+            .iter()
+            .map(|(destination, _)| schedules::ranks(&rows_in(&self.rows[0], destination)))
+            .max_by_key(BTreeMap::len);
+        let pace = Pace::Schedule(schedules::of_records(&self.runs[0], &ranks.unwrap_or_default()));
+        let Ok(run) =
+            experiment(&Variation { seed: 1, is_later: true, servers: self.servers().clone(), ..Variation::of(pace) })
+        else {
+            return;
+        };
+        let rows = self.rows_of(&run, &BTreeSet::new());
+        let stricter = open.into_iter().filter_map(|(destination, usual)| {
+            let mut rule = self.learn_rule(destination, &[&self.rows[0], &rows]);
+            rule.is_result = true;
+            rule.is_stricter_than(usual).then(|| (destination.clone(), rule))
+        });
+        self.ordered = stricter.collect();
     }
 
     /// The rows of a run with their inputs, and without the background. Only the responses to the `answered` inputs
@@ -128,6 +164,9 @@ impl Baseline {
         for (destination, rows) in &mut all {
             for row in rows.iter_mut() {
                 row.set_inputs([self.inputs.identifiers.find_in(row), assigned.find_in(row)].concat());
+            }
+            if destination.kind == Kind::Query {
+                rows.retain(|row| row.inputs().next().is_some());
             }
             if let Some(shapes) = self.background.get(destination) {
                 rows.retain(|row| !shapes.contains(&shape(row)));
@@ -190,6 +229,10 @@ impl Baseline {
                 self.rules.insert(destination, rule);
             }
         }
+        // What a service has stored shows the effects of its requests better than they do.
+        let with_state = self.services_with_state();
+        self.rules
+            .retain(|destination, _| destination.kind != Kind::Query || !with_state.contains(&destination.service));
         self.references = References::learn(&self.rules, &self.rows, &self.sequences.fields);
 
         let has_inputs = |destination| self.rows.iter().any(|rows| !inputs_in(rows_in(rows, destination)).is_empty());
@@ -202,6 +245,13 @@ impl Baseline {
         for (_, rule) in self.rules.iter_mut().filter(|(destination, _)| self.alternatives.contains(destination)) {
             rule.doubt = None;
         }
+    }
+
+    fn services_with_state(&self) -> BTreeSet<String> {
+        let has_state = |(destination, rule): &(&Destination, &Rule)| {
+            rule.is_result && ![Kind::Endpoint, Kind::Query].contains(&destination.kind)
+        };
+        self.rules.iter().filter(has_state).map(|(destination, _)| destination.service.clone()).collect()
     }
 
     fn inputs_in_alternatives(&self, rows: &Rows) -> BTreeSet<usize> {
@@ -230,7 +280,10 @@ impl Baseline {
             // A fault leaves temporary files, records in retry topics, and dead letters that the user has accepted.
             let is_passed_on = run.consumed_topics.contains(&destination.name)
                 || self.settings.waives(Unverified::Diverted, &destination.name);
-            if !rule.is_result && (destination.kind == Kind::File || destination.kind == Kind::Topic && is_passed_on) {
+            if !rule.is_result
+                && ([Kind::File, Kind::Query].contains(&destination.kind)
+                    || destination.kind == Kind::Topic && is_passed_on)
+            {
                 return false;
             }
             positions.fields.get(destination).into_iter().for_each(|fields| rule.ignore(fields));
@@ -265,7 +318,11 @@ impl Baseline {
             !destination.kind.is_append_only() && all.get(*destination).is_some_and(Vec::is_empty)
         };
         let stored_once = inputs_in(rules.keys().filter(is_exact).flat_map(|destination| rows_in(found, destination)));
+        let with_state = self.services_with_state();
         for (destination, differences) in &mut all {
+            if with_state.contains(&destination.service) && destination.kind == Kind::Endpoint {
+                differences.retain(|difference| !difference.what.changes_only(|field| field.is_in("response")));
+            }
             let allows_retries = self.settings.waives(Unverified::Retries, &destination.id());
             differences.retain_mut(|Difference { what, row, is_certain, .. }| {
                 *is_certain &= !self.sequences.counters.contains(destination);

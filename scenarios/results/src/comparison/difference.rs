@@ -38,8 +38,16 @@ pub(crate) struct Change {
     pub(crate) wanted: Option<Bytes>,
 }
 
+impl What {
+    /// Whether a row has changed, but only in the selected fields.
+    pub(super) fn changes_only(&self, is_selected: impl Fn(&Field) -> bool) -> bool {
+        matches!(self, What::Changed(changes) if changes.iter().all(|change| is_selected(&change.field)))
+    }
+}
+
 impl Change {
-    /// Whether the field looks like a count of attempts or a last error: without faults, it is 0, 1 or empty in every row.
+    /// Whether the field looks like a count of attempts or a last error: without faults, it is 0, 1 or empty in every
+    /// row.
     fn can_record_a_retry(&self, constants: &BTreeMap<&Field, Option<&Bytes>>) -> bool {
         let number = |value: &Option<Bytes>| str::from_utf8(value.as_ref()?).ok()?.parse::<u32>().ok();
         let is_constant = constants.get(&self.field).is_none_or(Option::is_some);
@@ -79,7 +87,9 @@ impl View {
             }
         }
 
-        let (mut missing, mut added, mut differences) = (Vec::new(), Vec::new(), Vec::new());
+        let mut missing = Vec::new();
+        let mut added = Vec::new();
+        let mut differences = Vec::new();
         for Group { rows: [wanted, found], numbers } in order.iter().map(|digest| &groups[digest]) {
             let lacking =
                 wanted.len().saturating_sub(found.len()).max(numbers[0].len().saturating_sub(numbers[1].len()));
@@ -94,6 +104,24 @@ impl View {
         }
         differences.extend(self.pair(wanted, &missing, &added));
         differences
+    }
+
+    /// Compares the single values of a volatile field on which the runs without faults agree, such as a total in a
+    /// table of names and values. They may agree by chance.
+    pub(super) fn compare_cells(&self, wanted: &[&Row], found: &[&Row]) -> Vec<Difference> {
+        if self.cells.is_empty() {
+            return Vec::new();
+        }
+        let [wanted, found] =
+            [wanted, found].map(|rows| BTreeMap::from_iter(rows.iter().map(|row| (self.digest(row), *row))));
+        let difference = |(digest, field): &(u128, Field)| {
+            let row = wanted.get(digest)?;
+            let [wanted, found] = [row, found.get(digest)?].map(|row| row.fields.get(field).cloned());
+            let what =
+                (found != wanted).then(|| What::Changed(vec![Change { field: field.clone(), found, wanted }]))?;
+            Some(Difference { is_certain: false, ..self.difference(what, row) })
+        };
+        self.cells.iter().filter_map(difference).collect()
     }
 
     /// Takes a missing and an added row for one changed row if they share a value that no other wanted row has.
@@ -132,7 +160,12 @@ impl View {
                 wanted: row.fields.get(field).cloned(),
             };
             let changes = Vec::from_iter(fields.into_iter().map(change));
-            let is_certain = wanted.len() < 2 || !changes.iter().all(|change| change.can_record_a_retry(&constants));
+            // A header can count the attempts too, and a server can answer a repeated request in another way.
+            let is_harmless = |change: &Change| {
+                ["header", "response"].iter().any(|name| change.field.is_in(name))
+                    || wanted.len() > 1 && change.can_record_a_retry(&constants)
+            };
+            let is_certain = !changes.iter().all(is_harmless);
             differences.push(Difference { is_certain, ..self.difference(What::Changed(changes), row) });
         }
         differences.extend(unpaired.into_iter().map(|index| self.difference(What::Added, added[index])));

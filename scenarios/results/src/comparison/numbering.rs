@@ -115,7 +115,8 @@ impl Sequences {
 
     /// A sequence begins with the same number in a run that has only the second half of the input.
     pub(super) fn learn(state: &FinalState, whole: &Rows, second_half: &Rows) -> Self {
-        let (whole, half) = (columns(whole), columns(second_half));
+        let whole = columns(whole);
+        let half = columns(second_half);
         let mut sequences = Sequences::default();
         for (place, origin) in whole.iter().filter(|(place, column)| may_be_sequence(state, **place, column)) {
             let begins_alike = |shorter: &&Column| {

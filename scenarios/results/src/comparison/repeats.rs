@@ -2,12 +2,13 @@
 
 use super::baseline::{Baseline, rows_in};
 use super::difference::{Difference, Differences, What};
-use super::numbering::Rows;
+use super::numbering::{Positions, Rows};
 use super::rule::{Rule, Rules, inputs_in};
 use super::schedules::{self, Evidence, Schedule};
 use super::variation::{Experiment, Pace, Variation};
-use crate::outcome::{Attempt, Outcome};
+use crate::outcome::Outcome;
 use crate::state::{Destination, Kind};
+use reports::Unverified;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -22,9 +23,12 @@ pub(crate) struct Findings {
     pub(crate) rules: Rules,
     /// Why the differences may have an explanation that was not tried.
     pub(crate) doubt: Option<String>,
-    /// A run without faults has refused the last request too.
-    pub(crate) excuses_last_request: bool,
+    /// The inputs that were refused after the faults, and that a run without faults accepts.
+    pub(crate) still_refused: Vec<usize>,
 }
+
+/// Returns a schedule for the position of each input's first row.
+type Order<'a> = &'a dyn Fn(&BTreeMap<usize, usize>) -> Schedule;
 
 /// One run that is judged.
 struct Case<'a> {
@@ -81,12 +85,14 @@ impl Baseline {
                 trial = repeated;
             }
         }
+        trial.differences.extend(case.ordered_differences(&trial));
         let Trial { differences, rules } = trial;
-        let excuses_last_request = case.excuses_last_request();
-        Findings { differences, arrivals, diverted: case.diverted, rules, doubt, excuses_last_request }
+        let still_refused = case.still_refused();
+        Findings { differences, arrivals, diverted: case.diverted, rules, doubt, still_refused }
     }
 
-    /// An input is diverted if a result of it is missing, and it rests in a topic that it does not reach without faults.
+    /// An input is diverted if a result of it is missing, and it rests in a topic that it does not reach without
+    /// faults.
     fn diverted(
         &self,
         run: &Outcome,
@@ -133,14 +139,19 @@ impl Case<'_> {
         all
     }
 
-    /// The last request can depend on an earlier one that a fault has refused.
-    fn excuses_last_request(&self) -> bool {
-        let Some(last) = self.run.attempts.last().filter(|last| last.is_after_faults && last.is_unavailable()) else {
-            return false;
-        };
-        let attempts = Vec::from_iter(self.run.attempts.iter().filter(|attempt| attempt.is_accepted()).chain([last]));
-        let run = self.run_with(&schedules::of_requests(&attempts, &BTreeMap::new()));
-        run.is_ok_and(|run| run.last_attempt(last.input).is_some_and(Attempt::is_unavailable))
+    /// A request can depend on an earlier one that a fault has refused, so it needs a run with the same earlier
+    /// requests.
+    fn still_refused(&self) -> Vec<usize> {
+        let usual = self.baseline.inputs.accepted(&self.baseline.runs[0]);
+        let mut refused = self.run.refused_after_faults();
+        refused.retain(|attempt| usual.contains(&attempt.input));
+        if refused.is_empty() {
+            return Vec::new();
+        }
+        let attempts = self.run.attempts.iter().filter(|attempt| attempt.is_accepted()).chain(refused.iter().copied());
+        let run = self.run_with(&schedules::of_requests(&Vec::from_iter(attempts), &BTreeMap::new()));
+        let accepted = run.map_or(usual, |run| self.baseline.inputs.accepted(&run));
+        refused.into_iter().map(|attempt| attempt.input).filter(|input| accepted.contains(input)).collect()
     }
 
     fn run_with(&self, schedule: &Schedule) -> Result<Arc<Outcome>, String> {
@@ -158,7 +169,8 @@ impl Case<'_> {
 
     /// The rows of a run without faults on this schedule.
     fn rows_with(&self, schedule: &Schedule) -> Result<Rows, String> {
-        let (baseline, run) = (self.baseline, self.run_with(schedule)?);
+        let baseline = self.baseline;
+        let run = self.run_with(schedule)?;
         let rows = baseline.rows_of(&run, &self.accepted);
 
         // A bug that needs only this timing must not become the reference.
@@ -178,36 +190,38 @@ impl Case<'_> {
         Ok(rows)
     }
 
-    /// Repeats the run with one set of inputs, in up to two orders. `direct` has the differences from the first run of
-    /// the baseline, if that run has the same inputs.
-    fn repeat(
+    fn compare(&self, rules: &Rules, wanted: &Rows) -> Differences {
+        self.without_diverted(self.baseline.compare(rules, wanted, &self.rows))
+    }
+
+    /// Repeats the run with one set of inputs, in up to two orders. Returns the differences that remain, and the rows
+    /// of those runs. `direct` has the differences from the first run of the baseline, if that run has the same inputs.
+    fn try_orders(
         &self,
         rules: &Rules,
         direct: Option<Differences>,
-        order: &dyn Fn(&BTreeMap<usize, usize>) -> Schedule,
-    ) -> Result<Trial, String> {
-        let baseline = self.baseline;
-        let compare = |rules: &Rules, wanted: &Rows| self.without_diverted(baseline.compare(rules, wanted, &self.rows));
+        order: Order<'_>,
+    ) -> Result<(Differences, Vec<Rows>), String> {
         let schedule = order(&BTreeMap::new());
         let rows = self.rows_with(&schedule)?;
-        let mut differences = compare(rules, &rows);
+        let mut differences = self.compare(rules, &rows);
         let mut runs = vec![rows];
-        if let Some(direct) = direct {
-            keep_least(&mut differences, direct);
-            runs.extend(baseline.rows.iter().cloned());
-        }
+        direct.into_iter().for_each(|direct| keep_least(&mut differences, direct));
 
         // The rows themselves show the order in which the application has written them.
         let all_ranks = differences
             .keys()
             .chain(rules.keys())
             .map(|destination| schedules::ranks(&rows_in(&self.rows, destination)));
-        let other = all_ranks.filter(|ranks| ranks.len() > 1).max_by_key(BTreeMap::len).map(|ranks| order(&ranks));
+        let other = all_ranks
+            .filter(|ranks| ranks.len() > 1)
+            .min_by_key(|ranks| std::cmp::Reverse(ranks.len()))
+            .map(|ranks| order(&ranks));
         let inputs = |schedule: &Schedule| Vec::from_iter(schedule.iter().map(|(input, _)| *input));
         if let Some(other) = other.filter(|other| !differences.is_empty() && inputs(other) != inputs(&schedule))
             && let Ok(rows) = self.rows_with(&other)
         {
-            keep_least(&mut differences, compare(rules, &rows));
+            keep_least(&mut differences, self.compare(rules, &rows));
             runs.push(rows);
         }
         // A total lacks the inputs that were diverted.
@@ -216,10 +230,42 @@ impl Case<'_> {
             && let Ok(rows) =
                 self.rows_with(&schedule.iter().copied().filter(|(input, _)| !self.is_diverted(*input)).collect())
         {
-            keep_least(&mut differences, compare(rules, &rows));
+            keep_least(&mut differences, self.compare(rules, &rows));
         }
 
-        // More runs can show that more fields are volatile.
+        Ok((differences, runs))
+    }
+
+    /// The differences in the fields that the order of the input decides. That order is only inferred, so none is
+    /// certain.
+    fn ordered_differences(&self, trial: &Trial) -> Differences {
+        let mut rules = self.baseline.ordered.clone();
+        rules.retain(|destination, _| {
+            trial.rules.contains_key(destination) && !trial.differences.contains_key(destination)
+        });
+        let positions = Positions::of([(&self.baseline.runs[0], &self.baseline.rows[0]), (self.run, &self.rows)]);
+        for (destination, rule) in &mut rules {
+            positions.fields.get(destination).into_iter().for_each(|fields| rule.ignore(fields));
+        }
+        let direct = self.compare(&rules, &self.baseline.rows[0]);
+        if direct.is_empty() {
+            return direct;
+        }
+
+        let tried = self.try_orders(&rules, Some(direct), &|ranks| schedules::of_records(self.run, ranks));
+        let mut all = tried.map(|(differences, _)| differences).unwrap_or_default();
+        all.retain(|destination, _| !self.baseline.settings.waives(Unverified::Retries, &destination.id()));
+        all.values_mut().flatten().for_each(|difference| difference.is_certain = false);
+        all
+    }
+
+    /// Like [`Case::try_orders`], but also leaves out the fields that the further runs show to be volatile.
+    fn repeat(&self, rules: &Rules, direct: Option<Differences>, order: Order<'_>) -> Result<Trial, String> {
+        let baseline = self.baseline;
+        let has_same_inputs = direct.is_some();
+        let (mut differences, mut runs) = self.try_orders(rules, direct, order)?;
+        runs.extend(baseline.rows.iter().filter(|_rows| has_same_inputs).cloned());
+
         let mut rules = rules.clone();
         let mut varying = BTreeSet::new();
         let differing = BTreeSet::from_iter(differences.keys().filter(|_destination| runs.len() > 1).cloned());
@@ -233,7 +279,7 @@ impl Case<'_> {
                 varying.insert(destination.clone());
             }
         }
-        keep_least(&mut differences, compare(&rules, &runs[0]));
+        keep_least(&mut differences, self.compare(&rules, &runs[0]));
         for (_, differences) in differences.iter_mut().filter(|(destination, _)| varying.contains(destination)) {
             differences
                 .iter_mut()
@@ -272,7 +318,8 @@ impl Case<'_> {
             }
         }
 
-        // If each destination agrees with some set, but no set with all destinations, a request has only some of its effects.
+        // If each destination agrees with some set, but no set with all destinations, a request has only some of its
+        // effects.
         let agrees_once =
             |destination: &Destination| trials.iter().any(|trial| !trial.differences.contains_key(destination));
         let is_partial = direct.rules.keys().all(agrees_once);

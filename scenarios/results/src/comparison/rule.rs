@@ -4,8 +4,11 @@ use super::difference::{Difference, What};
 use super::numbering::number;
 use super::settings::{Guarantee, Inputs, Settings};
 use super::view::{View, are_equal, digest};
-use crate::state::{Destination, Field, Form, Kind, Row};
+use crate::state::{Destination, Field, Form, Kind, Row, is_common};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// From this length on, a volatile value is taken for a time or a random id.
+const LONG_VALUE: usize = 16;
 
 pub(crate) type Rules = BTreeMap<Destination, Rule>;
 
@@ -53,11 +56,15 @@ impl Rule {
         numbers: BTreeSet<Field>,
         (settings, inputs): (&Settings, &Inputs),
     ) -> Self {
-        let (kind, waived) = (destination.kind, settings.waived_fields(destination));
+        let kind = destination.kind;
+        let waived = settings.waived_fields(destination);
         let is_ignored = |field: &Field| numbers.contains(field) || waived.iter().any(|name| field.is_in(name));
         let skips_keyed_rows = settings.is_same_result && kind == Kind::Topic;
         let selected = Vec::from_iter(runs.iter().map(|rows| Rule::select(rows, skips_keyed_rows)));
-        let all = View::learn(&selected, &is_ignored);
+        let mut all = View::learn(&selected, &is_ignored);
+        if !kind.is_append_only() || kind == Kind::File {
+            all.learn_cells(&selected, &is_ignored);
+        }
 
         // If the number of rows varies, those without a key can be snapshots of a total.
         let last_rows = Vec::from_iter(runs.iter().map(|rows| last_rows(rows, kind, !all.has_counts)));
@@ -119,6 +126,25 @@ impl Rule {
             && self.last.as_ref().is_none_or(|view| last_content(view, first) == last_content(view, second))
     }
 
+    /// Whether a volatile field has short values, which the order of the input can decide.
+    pub(super) fn may_depend_on_order(&self, rows: &[&Row]) -> bool {
+        let is_short = |value: &[u8]| {
+            Form::of(value) == Form::Number
+                || value.len() < LONG_VALUE && Form::of(value) != Form::LargeNumber && !is_common(value)
+        };
+        let is_open = |field: &Field| {
+            field.name().is_some() && self.all.volatile.contains(field) && !self.numbers.contains(field)
+        };
+        rows.iter().flat_map(|row| &row.fields).any(|(field, value)| is_open(field) && is_short(value))
+    }
+
+    /// Whether this rule compares a field of all rows that the other one leaves out.
+    pub(super) fn is_stricter_than(&self, other: &Rule) -> bool {
+        self.doubt.is_none()
+            && self.all.has_counts
+            && self.all.stable.iter().any(|field| field.name().is_some() && other.all.volatile.contains(field))
+    }
+
     pub(super) fn ignore(&mut self, fields: &BTreeSet<Field>) {
         [&mut self.all].into_iter().chain(&mut self.last).for_each(|view| view.ignore(fields));
     }
@@ -134,7 +160,8 @@ impl Rule {
             && other.last.is_some() >= self.last.is_some()
     }
 
-    /// The digests of the rows of each key, in their order. Outside of topics, a row without a key has that of its input.
+    /// The digests of the rows of each key, in their order. Outside of topics, a row without a key has that of its
+    /// input.
     fn histories<'a>(&self, rows: &[&'a Row], inputs: &'a Inputs) -> BTreeMap<&'a [u8], Vec<u128>> {
         let mut histories = BTreeMap::<_, Vec<_>>::new();
         // A table has no order of its own, but its sequence shows in which order the rows were added.
@@ -163,7 +190,8 @@ impl Rule {
         let mut subjects = BTreeSet::new();
         for (subject, history) in self.histories(wanted, inputs) {
             let all = found.get(subject).map_or(&[][..], Vec::as_slice);
-            let (present, mut rest) = (BTreeSet::from_iter(all), all.iter());
+            let present = BTreeSet::from_iter(all);
+            let mut rest = all.iter();
             if history.iter().all(|digest| present.contains(digest))
                 && !history.iter().all(|digest| rest.any(|other| other == digest))
             {
@@ -189,6 +217,7 @@ impl Rule {
     ) -> Vec<Difference> {
         let [all_wanted, all_found] = [wanted, found].map(|rows| Rule::select(rows, self.skips_keyed_rows));
         let mut differences = self.all.compare(&all_wanted, &all_found, &self.numbers);
+        differences.extend(self.all.compare_cells(&all_wanted, &all_found));
 
         let is_exact = guarantee == Some(Guarantee::ExactlyOnce);
         let may_repeat = guarantee.map_or(self.kind.is_append_only(), |guarantee| guarantee == Guarantee::AtLeastOnce);
@@ -203,6 +232,9 @@ impl Rule {
         };
         let wordings =
             BTreeSet::from_iter(wanted.iter().filter(|_row| !differences.is_empty()).map(|row| wording(row)));
+        let request = |row: &Row| digest(row, |field| self.all.compares(field) && !field.is_in("response"));
+        let requests =
+            BTreeSet::from_iter(wanted.iter().filter(|_row| self.kind == Kind::Endpoint).map(|row| request(row)));
         let mut copies = BTreeMap::<u128, usize>::new();
         if self.kind == Kind::Topic && self.numbers.is_empty() && !differences.is_empty() {
             all_wanted.iter().for_each(|row| *copies.entry(self.all.digest(row)).or_default() += 1);
@@ -212,6 +244,8 @@ impl Rule {
                 *is_certain = false;
                 !self.kind.is_append_only()
             }
+            What::Added if !is_exact && requests.contains(&request(row)) => false,
+            What::Added | What::Repeated if self.kind == Kind::Query => false,
             // Among equal records, a repeat can take the place of a lost one.
             What::Repeated if may_repeat => {
                 *is_certain = false;
@@ -240,7 +274,13 @@ impl Rule {
         }
         if let Some(view) = &self.last {
             let [wanted, found] = [wanted, found].map(|rows| last_rows(rows, self.kind, !self.all.has_counts));
-            let of_keys = view.compare(&wanted, &found, &BTreeSet::new());
+            let mut of_keys = view.compare(&wanted, &found, &BTreeSet::new());
+            // A redelivered input can have another result after its right one, such as a notice of the duplicate.
+            for Difference { what, row, is_certain, .. } in &mut of_keys {
+                let is_of_same_input = what.changes_only(|field| *field != Field::Inputs);
+                *is_certain &=
+                    !(is_of_same_input && self.has_same_inputs && self.all.has_counts && row.inputs().next().is_some());
+            }
             // The comparison of all rows shows the same loss.
             let has_losses = differences.iter().any(|difference| difference.what == What::Missing);
             differences.extend(of_keys.into_iter().filter(|difference| !has_losses || difference.what == What::Added));
@@ -253,7 +293,7 @@ impl Rule {
         let is_binary_file = self.kind == Kind::File && wanted.iter().any(|row| row.binary_fields().next().is_some());
         for difference in &mut differences {
             difference.is_certain &= self.is_result
-                && self.kind != Kind::ExpiringKey
+                && ![Kind::ExpiringKey, Kind::Query].contains(&self.kind)
                 && (!is_binary_file || difference.what == What::Missing);
         }
         differences

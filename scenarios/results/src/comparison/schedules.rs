@@ -13,7 +13,8 @@ pub(super) type Schedule = Vec<(usize, Duration)>;
 
 /// The most sets of requests that are tried.
 const MAX_SETS: usize = 8;
-/// The pause between records of different partitions, so that the application gets them in turn, and the most of all pauses.
+/// The pause between records of different partitions, so that the application gets them in turn, and the most of all
+/// pauses.
 const PAUSE: Duration = Duration::from_millis(200);
 const MAX_PAUSES: Duration = Duration::from_secs(60);
 
@@ -65,7 +66,8 @@ pub(super) fn of_requests(attempts: &[&Attempt], ranks: &BTreeMap<usize, usize>)
     );
     let start = unsent.first().map(|(at, _)| *at).unwrap_or_default();
 
-    let (mut ready, mut schedule) = (BTreeSet::new(), Schedule::new());
+    let mut ready = BTreeSet::new();
+    let mut schedule = Schedule::new();
     loop {
         while let Some(&(at, index)) = unsent.first()
             && open.first().is_none_or(|(end, _)| at <= *end)

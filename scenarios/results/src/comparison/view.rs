@@ -4,6 +4,10 @@ use crate::state::{Field, Form, Row, rounded};
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_seed};
 
+/// A shorter number is too often equal by chance.
+const LEAST_CELL_DIGITS: usize = 3;
+/// A table of names and values has at most this many numbers in its column.
+const MAX_CELL_ROWS: usize = 10;
 /// This many fields are tried as the one that identifies a row.
 const MAX_STARTS: usize = 3;
 
@@ -13,6 +17,8 @@ pub(crate) struct View {
     pub(crate) volatile: BTreeSet<Field>,
     /// What is still equal in some of the volatile fields.
     parts: BTreeMap<Field, Part>,
+    /// The digests of the rows in which a volatile field has the same number in all runs, with that field.
+    pub(super) cells: BTreeSet<(u128, Field)>,
     /// All runs have the same names of fields, so a new name is a difference.
     has_fixed_names: bool,
     /// All runs have the same number of rows. Otherwise they agree only on the set of distinct rows.
@@ -160,7 +166,8 @@ impl View {
                 && let Some(start) =
                     candidates.iter().position(|(field, _)| groups.iter().all(|group| !group.contains(field)))
             {
-                let (mut digests, mut group) = (no_fields(), BTreeSet::new());
+                let mut digests = no_fields();
+                let mut group = BTreeSet::new();
                 for (field, column) in candidates.iter().cycle().skip(start).take(candidates.len()) {
                     digests.toggle(column);
                     if digests.agree() {
@@ -187,11 +194,43 @@ impl View {
         let is_in_all_runs = |column: &Column| column.iter().all(|cells| !cells.is_empty());
         View {
             parts: parts.collect(),
+            cells: BTreeSet::new(),
             has_fixed_names: columns.iter().all(|(field, column)| field.name().is_none() || is_in_all_runs(column)),
             volatile: columns.into_keys().filter(|field| !stable.contains(field)).cloned().collect(),
             stable,
             has_counts,
         }
+    }
+
+    /// Finds the [`View::cells`] of a store.
+    pub(super) fn learn_cells(&mut self, runs: &[Vec<&Row>], is_ignored: &dyn Fn(&Field) -> bool) {
+        let mut values = BTreeMap::<(u128, &Field), Vec<&[u8]>>::new();
+        for row in runs.iter().flatten() {
+            let digest = self.digest(row);
+            let is_open = |(field, value): &(&Field, &bytes::Bytes)| {
+                !is_ignored(field) && self.volatile.contains(field) && !self.compares_value(field, value)
+            };
+            for (field, value) in row.fields.iter().filter(is_open).filter(|(_, value)| Form::of(value) == Form::Number)
+            {
+                values.entry((digest, field)).or_default().push(value);
+            }
+        }
+        let is_equal = |values: &[&[u8]]| {
+            values.len() == runs.len()
+                && are_equal(values.iter())
+                && values[0].iter().filter(|byte| byte.is_ascii_digit()).count() >= LEAST_CELL_DIGITS
+        };
+        let equal = Vec::from_iter(values.iter().filter(|(_, values)| is_equal(values)).map(|(cell, _)| *cell));
+        // Among many values of one kind, such as durations, a few are equal by chance.
+        let is_many = |field: &Field| values.keys().filter(|(_, other)| *other == field).count() > MAX_CELL_ROWS;
+        let fields = BTreeSet::from_iter(
+            BTreeSet::from_iter(equal.iter().map(|(_, field)| *field)).into_iter().filter(|field| !is_many(field)),
+        );
+        self.cells = equal
+            .into_iter()
+            .filter(|(_, field)| fields.contains(field))
+            .map(|(digest, field)| (digest, field.clone()))
+            .collect();
     }
 
     pub(super) fn compares(&self, field: &Field) -> bool {
@@ -202,16 +241,19 @@ impl View {
         for field in fields {
             self.stable.remove(field);
             self.parts.remove(field);
+            self.cells.retain(|(_, own)| own != field);
             self.volatile.insert(field.clone());
         }
     }
 
     /// Also leaves out what another view does.
     pub(super) fn widen(&mut self, other: &View) {
+        let cells = &self.cells & &other.cells;
         for field in &other.volatile {
             self.ignore([field]);
             self.parts.extend(other.parts.get(field).map(|part| (field.clone(), part.clone())));
         }
+        self.cells = cells;
     }
 
     /// The hash of what is compared of one value. It is zero if nothing is.

@@ -21,13 +21,15 @@ pub enum Kind {
     File,
     /// The output of a service's `dump` command.
     Dump,
+    /// The GET requests that a service has answered. Some APIs act on them.
+    Query,
 }
 
 impl Kind {
     /// Whether a writer can only append, so that delivery at least once repeats rows.
     pub(crate) fn is_append_only(self) -> bool {
         match self {
-            Kind::Endpoint | Kind::Topic | Kind::Stream | Kind::File => true,
+            Kind::Endpoint | Kind::Query | Kind::Topic | Kind::Stream | Kind::File => true,
             Kind::Table | Kind::Collection | Kind::Index | Kind::Key | Kind::ExpiringKey | Kind::Dump => false,
         }
     }
@@ -43,6 +45,7 @@ impl Kind {
             Kind::Stream => "stream",
             Kind::File => "file",
             Kind::Dump => "dump",
+            Kind::Query => "query",
         }
     }
 }
@@ -75,9 +78,11 @@ impl Destination {
 
 impl fmt::Display for Destination {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (word, name) = (self.kind.word(), OneLine(&self.name));
+        let word = self.kind.word();
+        let name = OneLine(&self.name);
         match self.kind {
             Kind::Endpoint => write!(out, "the requests to {name}"),
+            Kind::Query => write!(out, "the GET requests to {name}"),
             Kind::Dump => write!(out, "the dump of {name}"),
             Kind::Table | Kind::Topic | Kind::File => write!(out, "{word} {name}"),
             Kind::Collection | Kind::Index | Kind::Key | Kind::ExpiringKey | Kind::Stream => {

@@ -35,7 +35,9 @@ impl WrittenFile {
             self.content.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()).take(SAMPLED_LINES),
         );
         let has_level = |line: &&&[u8]| LOG_LEVEL.is_match(&String::from_utf8_lossy(&line[..line.len().min(200)]));
+        let is_table = self.path.extension().is_some_and(|extension| extension == "csv" || extension == "tsv");
         !self.is_synced
+            && !is_table
             && (LOG_NAME.is_match(&self.path.to_string_lossy())
                 || 2 * lines.iter().filter(has_level).count() > lines.len())
     }
@@ -64,12 +66,10 @@ impl FinalState {
                 continue;
             }
 
-            let mut row = Row::default();
-            if destination.name != path {
+            // A restart can begin a new file, so only the identifiers in a name count, unless the name is all there is.
+            let mut row = Row { context: path.to_string().into(), ..Row::default() };
+            let rows = if file.content.is_empty() && destination.name != path {
                 row.add("path", path.as_bytes());
-            }
-            // The name of an empty file can be a result.
-            let rows = if file.content.is_empty() && !row.fields.is_empty() {
                 vec![row]
             } else {
                 row.for_each_item("content", &file.content)

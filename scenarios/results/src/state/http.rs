@@ -3,12 +3,13 @@
 use super::destination::{Destination, Kind};
 use super::final_state::FinalState;
 use super::row::Row;
-use bytes::Bytes;
 use httparse::{EMPTY_HEADER, Header, Status};
 use std::io::Read;
 
 const MAX_HEADERS: usize = 200;
 const MAX_INFLATED_BYTES: u64 = 64 << 20;
+/// These describe the connection and the encoding, and not what a request means.
+const TRANSPORT_HEADERS: [&str; 5] = ["host", "connection", "content-length", "transfer-encoding", "expect"];
 /// The paths on which OpenTelemetry, Zipkin, Jaeger, Loki and Prometheus receive their data.
 const TELEMETRY: [&str; 8] = [
     "/v1/traces",
@@ -84,15 +85,16 @@ impl Response {
 }
 
 impl FinalState {
-    /// Adds a request that `service` has accepted. A batch becomes one row for each of its items.
-    pub fn add_request(&mut self, service: &str, bytes: &[u8]) {
+    /// Adds a request that `service` has answered with 2xx or 409. A batch becomes one row for each of its items.
+    pub fn add_request(&mut self, service: &str, bytes: &[u8], response: &[u8]) {
         let destination = Destination::new(Kind::Endpoint, service, service);
         let mut headers = vec![EMPTY_HEADER; MAX_HEADERS];
         let mut request = httparse::Request::new(&mut headers);
         let Ok(Status::Complete(length)) = request.parse(bytes) else {
             return self.add_unreadable(service, "it accepted an HTTP request with an invalid head");
         };
-        let (method, path) = (request.method.unwrap_or_default(), request.path.unwrap_or_default());
+        let method = request.method.unwrap_or_default();
+        let path = request.path.unwrap_or_default();
         if TELEMETRY.iter().any(|known| path == *known || known.ends_with('/') && path.starts_with(known)) {
             self.no_results.insert(destination);
             return;
@@ -102,12 +104,29 @@ impl FinalState {
                 .add_unreadable(service, "it accepted an HTTP request that was incomplete, or larger than 4 MiB");
         };
 
-        let mut row = Row { context: Bytes::copy_from_slice(&bytes[..length]), ..Row::default() };
+        let mut row = Row::default();
+        if method == "GET" {
+            row.add("path", path.as_bytes());
+            return self.add(Destination { kind: Kind::Query, ..destination }, [row]);
+        }
+        for Header { name, value } in request.headers.iter() {
+            let name = name.to_ascii_lowercase();
+            if !TRANSPORT_HEADERS.contains(&name.as_str()) {
+                row.add(&format!("header.{name}"), value);
+            }
+        }
         row.add("method", method.as_bytes());
         row.add("path", path.as_bytes());
         let mut rows = row.for_each_item("body", &content);
         if rows.is_empty() {
             rows.push(row);
+        }
+        // The response to a batch depends on the other items.
+        if let Some(Response { status, values }) = Response::read(response) {
+            rows.iter_mut().for_each(|row| row.add("response.status", status.to_string().as_bytes()));
+            if let [row] = &mut rows[..] {
+                values.named().for_each(|(name, value)| row.add(&format!("response.{name}"), value));
+            }
         }
         // These methods replace what the path names.
         if let ([row], "PUT" | "DELETE") = (&mut rows[..], method) {

@@ -48,7 +48,8 @@ impl Identifiers {
             distinct >= 2 && distinct * MOST_SHARERS >= values.len()
         });
 
-        let (mut patterns, mut of_inputs) = (Vec::new(), BTreeMap::<usize, (usize, bool)>::new());
+        let mut patterns = Vec::new();
+        let mut of_inputs = BTreeMap::<usize, (usize, bool)>::new();
         for is_shared in [false, true] {
             for value in columns.values().flatten() {
                 let is_due = |inputs: &Vec<usize>| match inputs[..] {

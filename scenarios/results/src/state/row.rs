@@ -49,7 +49,10 @@ pub struct Row {
 /// A value for a sentence.
 pub(crate) fn shown(value: &[u8]) -> String {
     const LENGTH: usize = 80;
-    let text = broker_types::OneLine(String::from_utf8_lossy(&value[..value.len().min(4 * LENGTH)])).to_string();
+    // The filter for secrets would not recognize one that is cut off.
+    let text = String::from_utf8_lossy(value);
+    let text = scenarios_program::secrets::known().hide(&text).into_owned();
+    let text = broker_types::OneLine(&text[..text.floor_char_boundary(4 * LENGTH)]).to_string();
     if text.chars().count() > LENGTH { format!("{text:.LENGTH$}…") } else { text }
 }
 

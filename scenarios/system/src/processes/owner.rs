@@ -4,6 +4,9 @@ use broker_env::{Completion, Connection};
 use sim_guest::Failure;
 use std::net::SocketAddrV4;
 
+/// An HTTP response, which grows while the server writes it.
+pub type ResponseBytes = std::sync::Arc<std::sync::Mutex<Vec<u8>>>;
+
 /// A change of a process that the code which has started it may have to act on.
 pub enum Event {
     /// The process listens on this port.
@@ -28,6 +31,6 @@ pub trait Owner: Send + Sync {
         false
     }
 
-    /// The process has answered this POST, PUT, PATCH or DELETE request with a status of 2xx or 409.
-    fn accepted_http_write(&self, _request: &[u8]) {}
+    /// The process has begun to answer this request with a status of 2xx or 409.
+    fn accepted_http_request(&self, _request: Vec<u8>, _response: ResponseBytes) {}
 }

@@ -4,8 +4,8 @@ ledger   adds payments to balances; `double` adds a redelivered payment again
 tracker  forwards the steps of parcels; `later` repeats a failed write in the background
 shop     writes an invoice and stores the order as HOW says; `late` stores it after the commit
 retry    sends a failed invoice to a retry topic; `drops` ignores that topic's records
-api      stores and publishes each order; `dual-write` keeps the row of a refused order, `stays-broken` refuses each
-         later order, and `forgetful` does not look at the result of its write
+api      stores and publishes each order; `dual-write` keeps the row of a refused order, `stays-broken` and
+         `stays-invalid` refuse each later order, and `forgetful` does not look at the result of its write
 """
 
 import http.server
@@ -122,11 +122,11 @@ class Api(http.server.BaseHTTPRequestHandler):
         request = json.loads(self.rfile.read(int(self.headers["content-length"])))
         order = str(request.get("order") or uuid.uuid4())
         is_accepted = not Api.is_broken and (send("orders", json.dumps({**request, "order": order})) or BUG == "forgetful")
-        Api.is_broken = BUG == "stays-broken" and not is_accepted
+        Api.is_broken = BUG.startswith("stays-") and not is_accepted
         if is_accepted or BUG == "dual-write":
             with database:
                 insert(order)
-        self.send_response(201 if is_accepted else 500)
+        self.send_response(201 if is_accepted else 400 if BUG == "stays-invalid" else 500)
         self.end_headers()
         self.wfile.write(json.dumps({"id": order}).encode())
 

@@ -139,8 +139,8 @@ fn a_hunt_needs_each_step_of_its_scenario() {
     {
         let step = format!("step = [{{ {trigger}, restart = {{ node = 'controller-1' }} }}]");
         let user = crate::guests::user(&step, COPIES_ALL);
-        let hunt =
-            format!("--format json hunt one.toml --runs 1 {TOPICS} --feed in --records 20 --check true -- sh app.sh");
+        let input = "--feed in --records 20 --check true --waive losses";
+        let hunt = format!("--format json hunt one.toml --runs 1 {TOPICS} {input} -- sh app.sh");
         let [json, _] = printed(user.command(&hunt), code);
         assert_eq!(statuses(&json.parse().unwrap(), "one: step 1 (restart)"), [status]);
     }

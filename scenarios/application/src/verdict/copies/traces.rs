@@ -153,7 +153,8 @@ impl KeyTrace<'_> {
 }
 
 /// The records that the application has committed, including those that cleanup has removed. Those of one partition
-/// are in the order of their offsets, and otherwise the later send comes later. No correct timestamp is before `earliest_ms`.
+/// are in the order of their offsets, and otherwise the later send comes later. No correct timestamp is before
+/// `earliest_ms`.
 pub(crate) fn committed_records(seen: &Seen<'_>, earliest_ms: i64) -> Vec<(TopicId, ValueId)> {
     let mut trace = Feed::sent(seen, &|_, _| Some(None)).into_values().next().unwrap_or_default();
     trace.follow_removed(seen, earliest_ms);
