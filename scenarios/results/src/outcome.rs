@@ -18,6 +18,10 @@ pub struct Outcome {
     pub attempts: Vec<Attempt>,
     /// The topics that the application has fetched.
     pub consumed_topics: BTreeSet<String>,
+    /// The number of partitions of each topic.
+    pub partitions: BTreeMap<String, i32>,
+    /// For each topic that has such keys, one whose records are in several partitions.
+    pub split_keys: BTreeMap<String, Vec<u8>>,
     /// The application exits when it finds no more input.
     pub has_ended_itself: bool,
     /// When the state was read.

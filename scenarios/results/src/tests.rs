@@ -445,3 +445,79 @@ fn a_lost_get_request_prevents_a_pass() {
     assert_eq!(judge(model, &with_repeat(4)), PASS);
     assert_eq!(judge(model, &all_but(4)), ["retries:query:sms"]);
 }
+
+#[test]
+fn a_reference_must_lead_to_the_same_row_as_without_faults() {
+    fn shop(applied: &[usize], time: u64, owner: fn(usize) -> usize) -> FinalState {
+        let mut state = FinalState::default();
+        let id = |account: usize| format!("c0ffee-{}", time * 7919 + account as u64);
+        let accounts = distinct(&Vec::from_iter(applied.iter().map(|input| input % PARTITIONS)));
+        table(&mut state, "accounts", accounts.iter().map(|n| format!(r#"{{"id": "{}", "name": "a{n}"}}"#, id(*n))));
+        let payment = |input: &usize| format!(r#"{{"ref": "payment-{input}", "account": "{}"}}"#, id(owner(*input)));
+        table(&mut state, "payments", applied.iter().map(payment));
+        state
+    }
+    let model: Model = |applied, time| shop(applied, time, |input| input % PARTITIONS);
+    assert_eq!(judge(model, &all()), PASS);
+
+    let run = outcome(shop(&all(), 7, |input| if input == 9 { 1 } else { input % PARTITIONS }), &all());
+    assert_fails(&judge_state(model, Settings::default(), &run), "payment-9 has account = c0ffee-55434");
+}
+
+#[test]
+fn a_deadline_that_follows_the_date_is_compared() {
+    let subscription: Model = |applied, time| {
+        let mut state = ledger(&distinct(applied), time);
+        let until = 1_767_268_800 + time * 60 + applied.len() as u64 * 30 * 86_400;
+        table(&mut state, "access", [format!(r#"{{"count": {}, "until": {until}}}"#, distinct(applied).len())]);
+        state
+    };
+    assert_eq!(judge(subscription, &all()), PASS);
+    assert_eq!(judge(subscription, &with_repeat(4)), ["retries:table:access"]);
+
+    let expiring: Model = |applied, time| {
+        let mut state = ledger(&distinct(applied), time);
+        let lifetime = Duration::from_secs(applied.len() as u64 * 86_400 - time % 100);
+        let key = Destination::new(Kind::Key, "access", "redis");
+        state.add_key(key, Some(lifetime), applied.first().map(|_input| row(r#"{"value": "premium"}"#)));
+        state
+    };
+    assert_eq!(judge(expiring, &all()), PASS);
+    assert_eq!(judge(expiring, &with_repeat(4)), ["retries:key:access"]);
+}
+
+#[test]
+fn a_repeated_request_must_not_create_a_second_resource() {
+    fn charges(applied: &[usize], id: impl Fn(usize, usize) -> String) -> FinalState {
+        let mut state = FinalState::default();
+        for (position, input) in applied.iter().enumerate() {
+            let request = format!("POST /charges HTTP/1.1\r\n\r\n{}", payment(*input));
+            let response = format!("HTTP/1.1 200 OK\r\n\r\n{{\"charge\": \"{}\"}}", id(position, *input));
+            state.add_request("bank", request.as_bytes(), response.as_bytes());
+        }
+        state
+    }
+    let idempotent: Model = |applied, time| charges(applied, |_, input| format!("ch_{time}x{input}"));
+    assert_eq!(judge(idempotent, &with_repeat(4)), PASS);
+    let careless: Model = |applied, time| charges(applied, |position, _| format!("ch_{time}x{position}"));
+    assert_eq!(judge(careless, &with_repeat(4)), ["retries:endpoint:bank"]);
+}
+
+#[test]
+fn a_key_must_keep_its_partition_and_an_input_its_result() {
+    let invoices: Model = |applied, _| {
+        let mut state = FinalState::default();
+        for (position, input) in applied.iter().enumerate() {
+            let charge = if applied[..position].contains(input) { 90 } else { 100 };
+            let value = format!(r#"{{"payment": "payment-{input}", "charge": {}}}"#, charge + input);
+            record(&mut state, "invoices", Some(&format!("account-{}", input % PARTITIONS)), &value);
+        }
+        state
+    };
+    assert_eq!(judge(invoices, &all()), PASS);
+    assert_eq!(judge(invoices, &with_repeat(4)), ["retries:topic:invoices"]);
+
+    let mut run = outcome(invoices(&all(), 7), &all());
+    run.split_keys.insert("invoices".into(), "account-1".into());
+    assert_eq!(judge_state(invoices, Settings::default(), &run), ["retries:topic:invoices"]);
+}

@@ -67,6 +67,9 @@ fn logins(access: &Access) -> Vec<Command> {
 }
 
 pub(crate) async fn read(connect: Connect<'_>, access: &Access) -> Result<Vec<Table>, Error> {
+    let has_published = access.openings.iter().any(|opening| {
+        text(opening).to_uppercase().lines().any(|line| matches!(line.split(' ').next(), Some("PUBLISH" | "SPUBLISH")))
+    });
     let mut failure = None;
     for login in logins(access).into_iter().chain([command("PING", None)]) {
         let mut client = Client(Wire::open(connect, access.max_bytes).await?);
@@ -88,7 +91,7 @@ pub(crate) async fn read(connect: Connect<'_>, access: &Access) -> Result<Vec<Ta
             Err(Error::Unreadable { .. }) => continue,
             result => result?,
         };
-        match client.read_databases(&mut Budget::new(access.max_bytes)).await {
+        match client.read_databases(has_published, &mut Budget::new(access.max_bytes)).await {
             Err(error @ Error::Unreadable { .. }) => failure = failure.or(Some(error)),
             result => return result,
         }
@@ -112,9 +115,9 @@ struct Leaf {
 struct Client(Wire);
 
 impl Client {
-    async fn read_databases(&mut self, budget: &mut Budget) -> Result<Vec<Table>, Error> {
+    async fn read_databases(&mut self, has_published: bool, budget: &mut Budget) -> Result<Vec<Table>, Error> {
         // An ACL can forbid INFO. A cluster then reveals itself by refusing SELECT.
-        let info = match self.call(command("INFO", None)).await {
+        let info = match self.call(command("INFO all", None)).await {
             Err(Error::Unreadable { .. }) => String::new(),
             reply => first_text(&reply?),
         };
@@ -125,7 +128,11 @@ impl Client {
             return Err(Error::OtherServer);
         }
 
+        // The statistics include the commands of scripts. Without them, only the clients' first commands are known.
         let mut tables = Vec::new();
+        if has_published || info.contains("cmdstat_publish:") || info.contains("cmdstat_spublish:") {
+            tables.push(Table::new(TableKind::Channels, "", "", Vec::new()));
+        }
         for database in (0_u32..).map(|index| index.to_string()) {
             match self.call(command(&format!("SELECT {database}"), None)).await {
                 Err(Error::Unreadable { reason, .. }) if reason.contains("out of range") => break,

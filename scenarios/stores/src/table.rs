@@ -28,6 +28,8 @@ pub enum TableKind {
     Key,
     /// A Redis stream.
     Stream,
+    /// Redis has published messages, which it does not keep. There are no rows.
+    Channels,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

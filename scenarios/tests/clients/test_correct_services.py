@@ -74,7 +74,8 @@ def test_a_correct_service_passes_after_a_fault(tmp_path, name):
     run = ["run", "faults.toml", "--seed", 1, "--restarts", 5]
 
     code, report, _ = trial(tmp_path, *run, *SERVICES[name], PATH=shop_path())
-    if name in WAIVERS:
+    # This fault does not make `attempts` count a second attempt.
+    if name == "audit":
         assert code == 11 and f"--waive {WAIVERS[name]}" in json.dumps(report["reasons"]), report
         code, report, _ = trial(tmp_path, *run, *waiver(name), *SERVICES[name], PATH=shop_path())
     assert code == 0, (report.get("failure"), report.get("reasons"))

@@ -110,6 +110,9 @@ fn add_tables(state: &mut FinalState, service: &str, tables: Vec<Table>) {
             TableKind::Index => state.add_index(place(Kind::Index), rows),
             TableKind::Key => state.add_key(place(Kind::Key), expires_in, rows),
             TableKind::Stream => state.add_key(place(Kind::Stream), expires_in, rows),
+            TableKind::Channels => {
+                state.add_unreadable(&format!("{service}/channels"), "Redis does not keep the messages of PUBLISH");
+            }
         }
     }
 }
@@ -145,15 +148,6 @@ impl Reader {
             let is_http = openings.iter().any(|opening| is_http_request(opening));
             let protocol = openings.iter().find_map(|opening| Protocol::recognize(opening));
             let name = member.service.as_ref().unwrap_or(&member.name);
-            let publishes = |opening: &Vec<u8>| {
-                String::from_utf8_lossy(opening)
-                    .to_ascii_uppercase()
-                    .lines()
-                    .any(|line| matches!(line.split(' ').next(), Some("PUBLISH" | "SPUBLISH")))
-            };
-            if protocol == Some(Protocol::Redis) && openings.iter().any(publishes) {
-                stores.state.add_unreadable(&format!("{name}/channels"), "Redis does not keep the messages of PUBLISH");
-            }
             let result = match protocol {
                 Some(protocol) => self.env.until(deadline, self.read_server(protocol, member, port, openings)).await,
                 None => Some(Err(Error::OtherServer)),
@@ -241,17 +235,30 @@ impl Reader {
             files.iter().map(|file| (file.path.as_path(), &file.content[..])).collect();
 
         let mut of_sqlite = LeanSet::new();
+        let mut by_name = LeanMap::<String, Vec<(&Path, Table)>>::new();
         for file in files.iter().filter(|file| scenarios_stores::is_sqlite(&file.content)) {
             let paths = SQLITE_ENDINGS.map(|ending| PathBuf::from(format!("{}{ending}", file.path.display())));
             let [_, wal, journal, _] = paths.each_ref().map(|path| by_path.get(path.as_path()).copied());
             match scenarios_stores::read_sqlite(&file.content, wal, journal, self.clients.plan.max_bytes) {
-                Ok(tables) => add_tables(state, service, tables),
+                Ok(tables) => tables
+                    .into_iter()
+                    .for_each(|table| by_name.entry(table.name.clone()).or_default().push((&file.path, table))),
                 Err(error) => state.add_unreadable(
                     member.service.as_ref().unwrap_or(&member.name),
                     &format!("{}: {error}", file.path.display()),
                 ),
             }
             of_sqlite.extend(paths);
+        }
+        // If several databases have a table, as shards do, it matters in which one a row is.
+        for mut tables in by_name.into_values() {
+            if tables.len() > 1 {
+                for (path, table) in &mut tables {
+                    let field = ("sqlite_file".to_owned(), path.as_os_str().as_encoded_bytes().to_vec());
+                    table.rows.iter_mut().for_each(|row| row.fields.push(field.clone()));
+                }
+            }
+            add_tables(state, service, tables.into_iter().map(|(_, table)| table).collect());
         }
 
         let activity = self.clients.activity();

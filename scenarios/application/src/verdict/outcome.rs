@@ -75,9 +75,19 @@ pub(super) fn at_end(clients: &ExternalClients, seen: &Seen<'_>, activity: &Acti
     let wall_ms = clients.plan.wall_ms;
     let oldest = goal.feed().and_then(Feed::oldest_timestamp).unwrap_or(wall_ms).min(wall_ms);
     let records = committed_records(seen, oldest).into_iter();
-    let records =
-        records.filter_map(|(topic, value)| Some((seen.ctx.topics.get(&topic)?.as_str(), seen.record(value)?)));
-    let mut outcome = so_far(clients, activity, records);
+    let records = Vec::from_iter(records.filter_map(|(partition, value)| {
+        Some((seen.ctx.topics.get(&partition.topic)?.as_str(), partition, seen.record(value)?))
+    }));
+    let mut outcome = so_far(clients, activity, records.iter().map(|(topic, _, record)| (*topic, *record)));
+
+    let mut homes = LeanMap::new();
+    for (topic, partition, record) in records {
+        if let Some(key) = record.key.as_deref()
+            && *homes.entry((partition.topic, key)).or_insert(partition) != partition
+        {
+            outcome.split_keys.entry(topic.to_owned()).or_insert_with(|| key.to_vec());
+        }
+    }
     outcome.has_ended_itself = activity.ending == Some(Ending::Exited(Exit::Code(0)));
     outcome.servers =
         activity.processes.openings.iter().map(|(server, openings)| (*server, openings.clone())).collect();
@@ -117,7 +127,14 @@ fn add_deliveries(clients: &ExternalClients, seen: &Seen<'_>, outcome: &mut Outc
                     outcome.receipts.insert(input, receipt);
                 }
             }
-            OpKind::Poll(poll) if !poll.is_final => {
+            // The final reads cover all partitions.
+            OpKind::Poll(poll) if poll.is_final => {
+                if let Some(topic) = seen.ctx.topics.get(&poll.partition.topic) {
+                    let count = outcome.partitions.entry(topic.clone()).or_default();
+                    *count = (poll.partition.partition + 1).max(*count);
+                }
+            }
+            OpKind::Poll(poll) => {
                 if let Some(topic) =
                     seen.ctx.topics.get(&poll.partition.topic).filter(|topic| !outcome.consumed_topics.contains(*topic))
                 {

@@ -311,7 +311,7 @@ impl Baseline {
         let is_waived = |(destination, field): &(Destination, Field)| {
             self.settings.waived_fields(destination).iter().any(|name| field.is_in(name))
         };
-        self.references.check(rules, found, &is_waived, &mut all);
+        self.references.check(rules, [wanted, found], &is_waived, &mut all);
 
         // An application that stores an input once in one table may keep a log of its deliveries in another one.
         let is_exact = |destination: &&Destination| {
@@ -321,7 +321,9 @@ impl Baseline {
         let with_state = self.services_with_state();
         for (destination, differences) in &mut all {
             if with_state.contains(&destination.service) && destination.kind == Kind::Endpoint {
-                differences.retain(|difference| !difference.what.changes_only(|field| field.is_in("response")));
+                differences.retain(|Difference { what, is_certain, .. }| {
+                    !what.changes_only(|field| field.is_in("response")) && (*is_certain || *what != What::Repeated)
+                });
             }
             let allows_retries = self.settings.waives(Unverified::Retries, &destination.id());
             differences.retain_mut(|Difference { what, row, is_certain, .. }| {

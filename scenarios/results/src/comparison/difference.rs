@@ -28,6 +28,8 @@ pub(crate) enum What {
     WrongId(Field, Bytes),
     Repeated,
     Reordered,
+    /// The records of a key are in several partitions, so consumers lose their order.
+    Split,
     Added,
 }
 
@@ -174,6 +176,12 @@ impl View {
 }
 
 impl Difference {
+    pub(super) fn of_key(what: What, key: &[u8]) -> Self {
+        let mut row = Row::default();
+        row.set_key(key);
+        Difference { what, row, digest: 0, is_certain: false }
+    }
+
     /// No row has the identifier of this input.
     pub(super) fn of_input(input: usize) -> Self {
         let mut row = Row::default();

@@ -8,6 +8,7 @@ mod repeats;
 mod rule;
 mod schedules;
 mod settings;
+mod times;
 mod variation;
 mod view;
 

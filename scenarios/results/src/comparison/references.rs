@@ -3,12 +3,9 @@
 use super::difference::{Differences, What};
 use super::numbering::{Fields, Rows, number};
 use super::rule::Rules;
-use crate::state::{Destination, Field, Form, Kind, Row, is_common};
+use crate::state::{Destination, Field, Kind, Row, is_random_id};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// A shorter random value can equal another one by chance.
-const LEAST_ID_BYTES: usize = 8;
 
 type Place = (Destination, Field);
 
@@ -16,6 +13,8 @@ type Place = (Destination, Field);
 pub(super) struct References {
     /// Each id in these fields is that of a row in one of the other places. Two sequences can have the same numbers.
     targets: BTreeMap<Place, Vec<Place>>,
+    /// These fields refer to the same row of that place in all runs.
+    same_rows: BTreeMap<Place, Place>,
     /// These fields have another number in each row, and none below this one.
     sequences: BTreeMap<Place, i64>,
 }
@@ -28,9 +27,16 @@ fn values<'a>(rows: &'a Rows, place: &'a Place) -> BTreeSet<&'a Bytes> {
     cells(rows, place).map(|(value, _)| value).collect()
 }
 
-fn is_random_id(value: &[u8]) -> bool {
-    let is_date = value.iter().filter(|byte| **byte == b':').count() > 1 || value.contains(&b' ');
-    value.len() >= LEAST_ID_BYTES && Form::of(value) == Form::Other && !is_common(value) && !is_date
+/// The digest of the row that has each id.
+fn owners<'a>(rules: &Rules, rows: &'a Rows, target: &'a Place) -> BTreeMap<&'a Bytes, u128> {
+    cells(rows, target).map(|(value, row)| (value, rules[&target.0].all.digest(row))).collect()
+}
+
+/// The digest of each row, with that of the row to which it refers.
+fn links(rules: &Rules, rows: &Rows, place: &Place, target: &Place) -> BTreeSet<(u128, u128)> {
+    let owners = owners(rules, rows, target);
+    let link = |(value, row)| Some((rules[&place.0].all.digest(row), *owners.get(value)?));
+    cells(rows, place).filter_map(link).collect()
 }
 
 impl References {
@@ -66,13 +72,24 @@ impl References {
                 other.0 != place.0 && *is_unique && !other.0.kind.is_append_only() && has_all
             });
             let targets = Vec::from_iter(targets.map(|(other, ..)| (*other).clone()));
+            let has_same_rows =
+                |target: &&Place| links(rules, &runs[0], place, target) == links(rules, &runs[1], place, target);
+            if let [target] = Vec::from_iter(targets.iter().filter(has_same_rows))[..] {
+                references.same_rows.insert((*place).clone(), target.clone());
+            }
             references.targets.extend((!targets.is_empty()).then(|| ((*place).clone(), targets)));
         }
         references
     }
 
     /// Adds the rows with a wrong id. A repeat of a row may have any id, if the row also occurs with a right one.
-    pub(super) fn check(&self, rules: &Rules, found: &Rows, is_waived: &dyn Fn(&Place) -> bool, all: &mut Differences) {
+    pub(super) fn check(
+        &self,
+        rules: &Rules,
+        [wanted, found]: [&Rows; 2],
+        is_waived: &dyn Fn(&Place) -> bool,
+        all: &mut Differences,
+    ) {
         for place in self.targets.keys().chain(self.sequences.keys()).filter(|place| !is_waived(place)) {
             let (destination, field) = place;
             let Some(rule) = rules.get(destination) else { continue };
@@ -80,6 +97,18 @@ impl References {
                 self.targets.get(place).into_iter().flatten().filter(|(other, _)| rules.contains_key(other)),
             );
             let known = BTreeSet::from_iter(targets.iter().flat_map(|target| values(found, target)));
+
+            // A row that differs itself is reported as such, and says nothing about the references to it.
+            let target = self.same_rows.get(place).filter(|(other, _)| rules.contains_key(other));
+            let links = target.map(|target| links(rules, wanted, place, target)).unwrap_or_default();
+            let found_owners = target.map(|target| owners(rules, found, target)).unwrap_or_default();
+            let (rows, usual_owners): (BTreeSet<_>, BTreeSet<_>) = links.iter().copied().unzip();
+            let is_of_another_row = |value, row| {
+                let own = rule.all.digest(row);
+                found_owners.get(value).is_some_and(|owner| {
+                    rows.contains(&own) && usual_owners.contains(owner) && !links.contains(&(own, *owner))
+                })
+            };
 
             // The number of a message can come from a counter in memory.
             let may_restart = destination.kind.is_append_only();
@@ -91,7 +120,7 @@ impl References {
                             && (may_restart
                                 || *owners.entry(*value).or_insert(rule.all.digest(row)) == rule.all.digest(row))
                     }
-                    None => targets.is_empty() || known.contains(value),
+                    None => targets.is_empty() || known.contains(value) && !is_of_another_row(*value, row),
                 });
             let right = BTreeSet::from_iter(right.into_iter().map(|(_, row)| rule.all.digest(row)));
             let wrong = wrong

@@ -86,9 +86,27 @@ impl Baseline {
             }
         }
         trial.differences.extend(case.ordered_differences(&trial));
-        let Trial { differences, rules } = trial;
+        let Trial { mut differences, rules } = trial;
+        for (topic, difference) in self.split_keys(run, &rules) {
+            differences.entry(topic).or_default().push(difference);
+        }
         let still_refused = case.still_refused();
         Findings { differences, arrivals, diverted: case.diverted, rules, doubt, still_refused }
+    }
+
+    /// The topics in which each key keeps its partition without faults, but not in this run. More partitions move keys.
+    fn split_keys(&self, run: &Outcome, rules: &Rules) -> Vec<(Destination, Difference)> {
+        let usual = &self.runs[0].partitions;
+        if run.partitions.iter().any(|(topic, count)| usual.get(topic).is_some_and(|usual| count > usual)) {
+            return Vec::new();
+        }
+        let difference = |(name, key): (&String, &Vec<u8>)| {
+            let topic = Destination::new(Kind::Topic, name, "");
+            let is_new = rules.get(&topic)?.is_result && self.runs.iter().all(|run| !run.split_keys.contains_key(name));
+            let is_waived = self.settings.waives(Unverified::Retries, &topic.id());
+            (is_new && !is_waived).then(|| (topic, Difference::of_key(What::Split, key)))
+        };
+        run.split_keys.iter().filter_map(difference).collect()
     }
 
     /// An input is diverted if a result of it is missing, and it rests in a topic that it does not reach without
@@ -105,7 +123,8 @@ impl Baseline {
                 .flatten()
                 .filter(|difference| matches!(difference.what, What::Missing | What::Changed(_))),
         );
-        let has_unknown_inputs = lacking.iter().any(|difference| difference.row.inputs().next().is_none());
+        let has_unknown_inputs =
+            lacking.iter().any(|difference| difference.is_certain && difference.row.inputs().next().is_none());
         let lacking = inputs_in(lacking.into_iter().map(|difference| &difference.row));
 
         let rests = |topic: &&Destination| {

@@ -3,8 +3,9 @@
 use super::difference::{Difference, What};
 use super::numbering::number;
 use super::settings::{Guarantee, Inputs, Settings};
+use super::times;
 use super::view::{View, are_equal, digest};
-use crate::state::{Destination, Field, Form, Kind, Row, is_common};
+use crate::state::{Destination, Field, Form, Kind, Row, is_common, is_random_id};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// From this length on, a volatile value is taken for a time or a random id.
@@ -25,6 +26,8 @@ pub(crate) struct Rule {
     has_order: bool,
     /// The fields that only number the rows.
     numbers: BTreeSet<Field>,
+    /// The volatile fields whose times follow the date of the run.
+    times: BTreeSet<Field>,
     skips_keyed_rows: bool,
     /// The input changes these rows. Other rows can differ for reasons of their own, such as the number of starts.
     pub(crate) is_result: bool,
@@ -40,6 +43,13 @@ pub(super) fn inputs_in<'a>(rows: impl IntoIterator<Item = &'a Row>) -> BTreeSet
 
 fn key_of(row: &Row) -> Option<&[u8]> {
     row.fields.get(&Field::Key).map(|key| &key[..])
+}
+
+/// Whether a field of a response identifies what the request has created, and not the request itself.
+fn is_created_id(name: &str, value: &[u8]) -> bool {
+    let last = name.rsplit('.').next().unwrap_or(name).to_ascii_lowercase();
+    let is_of_request = ["request", "trace", "span", "correlation"].iter().any(|word| last.contains(word));
+    !is_of_request && (last == "location" || last.ends_with("id") || is_random_id(value))
 }
 
 /// The last row of each key that does not end with a tombstone. `has_keyless`: the rows without a key share one.
@@ -79,6 +89,7 @@ impl Rule {
         let last = has_last.then_some(last);
         let mut rule = Rule {
             kind,
+            times: times::learn(&all, &selected, &is_ignored),
             all,
             last,
             has_same_inputs,
@@ -154,6 +165,7 @@ impl Rule {
     pub(super) fn widen(&mut self, other: &Rule) -> bool {
         self.all.widen(&other.all);
         self.last.iter_mut().zip(&other.last).for_each(|(own, other)| own.widen(other));
+        self.times.retain(|field| other.times.contains(field));
         self.has_order &= other.has_order;
         other.doubt.is_none()
             && other.all.has_counts >= self.all.has_counts
@@ -200,12 +212,31 @@ impl Rule {
         }
         let difference = |row: &&Row| {
             let subject = subjects.take(self.subject(row, inputs)?)?;
-            let mut of_key = Row::default();
-            of_key.set_key(subject);
             // Without a key of its own, nothing says that the order of a row matters.
-            Some(Difference { what: What::Reordered, row: of_key, digest: 0, is_certain: key_of(row).is_some() })
+            Some(Difference { is_certain: key_of(row).is_some(), ..Difference::of_key(What::Reordered, subject) })
         };
         wanted.iter().filter_map(difference).collect()
+    }
+
+    /// The repeats that have created something new: a request that was answered with another id, and a line of a file
+    /// with another random id.
+    fn repeats_with_new_ids(&self, wanted: &[&Row], found: &[&Row]) -> Vec<Difference> {
+        let is_id = |field: &Field, value: &[u8]| match self.kind {
+            Kind::File => !self.all.compares(field) && is_random_id(value),
+            _ => field.is_in("response") && field.name().is_some_and(|name| is_created_id(name, value)),
+        };
+        let subject = |row: &Row| digest(row, |field| self.all.compares(field) && !field.is_in("response"));
+        let ids_of = |row: &Row| digest(row, |field| is_id(field, &row.fields[field]));
+        let [wanted_ids, mut found_ids] = [wanted, found].map(|rows| {
+            let mut all = BTreeMap::<u128, BTreeSet<u128>>::new();
+            for row in rows.iter().filter(|row| row.inputs().next().is_some() && ids_of(row) != 0) {
+                all.entry(subject(row)).or_default().insert(ids_of(row));
+            }
+            all
+        });
+        found_ids.retain(|subject, ids| wanted_ids.get(subject).is_some_and(|usual| ids.len() > usual.len()));
+        let repeated = found.iter().filter(|row| found_ids.remove(&subject(row)).is_some());
+        repeated.map(|row| Difference { is_certain: false, ..self.all.difference(What::Repeated, row) }).collect()
     }
 
     /// `idle` has the rows of a run without input, which an application may append at each start.
@@ -218,6 +249,7 @@ impl Rule {
         let [all_wanted, all_found] = [wanted, found].map(|rows| Rule::select(rows, self.skips_keyed_rows));
         let mut differences = self.all.compare(&all_wanted, &all_found, &self.numbers);
         differences.extend(self.all.compare_cells(&all_wanted, &all_found));
+        differences.extend(times::compare(&self.all, &self.times, [&all_wanted, &all_found]));
 
         let is_exact = guarantee == Some(Guarantee::ExactlyOnce);
         let may_repeat = guarantee.map_or(self.kind.is_append_only(), |guarantee| guarantee == Guarantee::AtLeastOnce);
@@ -255,13 +287,20 @@ impl Rule {
                 *is_certain = true;
                 true
             }
-            // A later row replaces it.
+            // A later row replaces an intermediate total, but not a second result of an input.
             What::Added => {
-                self.last.is_none() || !wordings.contains(&wording(row)) || key_of(row).is_none() && self.all.has_counts
+                self.last.is_none()
+                    || !wordings.contains(&wording(row))
+                    || self.all.has_counts && (key_of(row).is_none() || self.has_same_inputs)
             }
-            What::Missing | What::Changed(_) | What::WrongId(..) | What::Repeated | What::Reordered => true,
+            What::Missing | What::Changed(_) | What::WrongId(..) | What::Repeated | What::Reordered | What::Split => {
+                true
+            }
         });
 
+        if guarantee.is_none() && [Kind::Endpoint, Kind::File].contains(&self.kind) && self.all.has_counts {
+            differences.extend(self.repeats_with_new_ids(&all_wanted, &all_found));
+        }
         if self.has_same_inputs {
             let lacking = differences
                 .iter()

@@ -68,7 +68,7 @@ impl Report<'_> {
             let mut differences = Vec::from_iter(differences.iter().filter(|difference| is_selected(difference)));
             differences.sort_by_key(|difference| match difference.what {
                 What::Missing | What::Changed(_) | What::WrongId(..) => 0,
-                What::Repeated | What::Reordered | What::Added => 1,
+                What::Repeated | What::Reordered | What::Split | What::Added => 1,
             });
             all.extend((!differences.is_empty()).then_some((destination, differences)));
         }
@@ -80,7 +80,9 @@ impl Report<'_> {
         match difference.what {
             What::Missing if !self.baseline.settings.is_same_result => RESULTS_COMPLETE,
             What::Repeated => RESULTS_ONCE,
-            What::Missing | What::Changed(_) | What::WrongId(..) | What::Reordered | What::Added => SAME_RESULT,
+            What::Missing | What::Changed(_) | What::WrongId(..) | What::Reordered | What::Split | What::Added => {
+                SAME_RESULT
+            }
         }
     }
 

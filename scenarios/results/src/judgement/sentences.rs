@@ -113,6 +113,7 @@ impl Report<'_> {
                 format!("{} has {}, which is not its id", label(), cell(field.name().unwrap_or_default(), id))
             }
             What::Reordered => format!("the results for {} are in another order", label()),
+            What::Split => format!("the records of {} are in several partitions", label()),
             What::Changed(changes) => {
                 let named = Vec::from_iter(changes.iter().filter(|change| change.field.name().is_some()));
                 let words = changes.iter().filter(|change| named.is_empty() && change.field != Field::Inputs);
@@ -211,7 +212,7 @@ impl Report<'_> {
             {
                 Unverified::Field.option(format!("{}:{}", destination.id(), broker_types::OneLine(name)))
             }
-            What::Missing | What::Changed(_) | What::WrongId(..) | What::Reordered | What::Added => {
+            What::Missing | What::Changed(_) | What::WrongId(..) | What::Reordered | What::Split | What::Added => {
                 Unverified::Destination.option(destination.id())
             }
         };

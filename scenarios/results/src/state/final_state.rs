@@ -56,6 +56,10 @@ impl FinalState {
         }
         let with_key = |mut row: Row| {
             row.add("key", key.name.as_bytes());
+            // Whole hours are equal in runs of different lengths.
+            if let Some(time) = expires_in {
+                row.add("ttl", format!("{}h", time.as_secs().div_ceil(3600)).as_bytes());
+            }
             row
         };
         self.add(destination, rows.into_iter().map(with_key));

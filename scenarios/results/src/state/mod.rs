@@ -15,4 +15,4 @@ pub use http::Response;
 pub use identifiers::Identifiers;
 pub use row::Row;
 pub(crate) use row::{Field, shown};
-pub(crate) use value::{Form, is_common, rounded};
+pub(crate) use value::{Form, day, is_common, is_random_id, rounded};

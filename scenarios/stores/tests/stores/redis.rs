@@ -54,6 +54,10 @@ fn check(program: &str) {
     assert_eq!(server.read(&access(&[], &[], &["wrong", "top"])).unwrap().len(), ROWS.len() + 2500);
     assert!(message(server.read(&Access { max_bytes: 99, ..access(&[], &[], &["top"]) })).contains("more than 99"));
 
+    let script = "EVAL \"redis.call('PUBLISH', 'news', 1)\" 0\n";
+    server.run_client(&format!("{client} --pass top --no-auth-warning"), script);
+    assert_eq!(server.read(&access(&[], &[], &["top"])).unwrap()[0].kind, TableKind::Channels);
+
     let bus_port = crate::server::listen().1;
     server.start(&format!("{start} --cluster-enabled yes --cluster-port {bus_port}"), "Ready to accept");
     assert!(message(server.read(&nothing)).contains("cluster"));

@@ -4,7 +4,7 @@ use crate::activity::progress::Backlog;
 use crate::input::scenario_defaults::RETENTION_MS;
 use crate::{Activity, Copies, Feed, Seen};
 use broker_types::lean::{LeanMap, LeanSet};
-use broker_types::{ErrorCode, Offset, TopicId, TopicIdPartition};
+use broker_types::{ErrorCode, Offset, TopicIdPartition};
 use checker::cite;
 use checker::{Acks, Context, Isolation, Op, OpKind, Outcome, Send, ValueId};
 use reports::text::moment;
@@ -155,7 +155,7 @@ impl KeyTrace<'_> {
 /// The records that the application has committed, including those that cleanup has removed. Those of one partition
 /// are in the order of their offsets, and otherwise the later send comes later. No correct timestamp is before
 /// `earliest_ms`.
-pub(crate) fn committed_records(seen: &Seen<'_>, earliest_ms: i64) -> Vec<(TopicId, ValueId)> {
+pub(crate) fn committed_records(seen: &Seen<'_>, earliest_ms: i64) -> Vec<(TopicIdPartition, ValueId)> {
     let mut trace = Feed::sent(seen, &|_, _| Some(None)).into_values().next().unwrap_or_default();
     trace.follow_removed(seen, earliest_ms);
 
@@ -163,10 +163,10 @@ pub(crate) fn committed_records(seen: &Seen<'_>, earliest_ms: i64) -> Vec<(Topic
     let mut all = Vec::from_iter(trace.found.into_iter().map(|((partition, _), value)| {
         let latest = latest.entry(partition).or_insert(value);
         *latest = value.max(*latest);
-        (*latest, partition.topic, value)
+        (*latest, partition, value)
     }));
     all.sort_by_key(|(latest, ..)| *latest);
-    all.into_iter().map(|(_, topic, value)| (topic, value)).collect()
+    all.into_iter().map(|(_, partition, value)| (partition, value)).collect()
 }
 
 impl Feed {
