@@ -521,3 +521,59 @@ fn a_key_must_keep_its_partition_and_an_input_its_result() {
     run.split_keys.insert("invoices".into(), "account-1".into());
     assert_eq!(judge_state(invoices, Settings::default(), &run), ["retries:topic:invoices"]);
 }
+
+#[test]
+fn an_id_in_a_text_or_a_number_must_be_that_of_its_row() {
+    /// `shift` moves the references of one input to the next row.
+    fn shop(applied: &[usize], time: u64, shift: [usize; 2]) -> FinalState {
+        let mut state = FinalState::default();
+        let token = |position: usize| format!("c0ffee-{}", time * 7919 + position as u64);
+        for (position, input) in applied.iter().enumerate() {
+            let [number, link] = shift.map(|shift| position + if *input == 4 { shift } else { 0 });
+            let payment = format!(r#""payment": "payment-{input}""#);
+            let invoice = format!(r#"{{"id": {}, {payment}, "token": "{}"}}"#, position + 1, token(position));
+            table(&mut state, "invoices", [invoice]);
+            let mail = format!(r#"{{"invoice": {}, {payment}, "link": "/confirm/{}"}}"#, number + 1, token(link));
+            record(&mut state, "mails", None, &mail);
+        }
+        state
+    }
+    let model: Model = |applied, time| shop(applied, time, [0, 0]);
+    let judge_shift = |shift| judge_state(model, Settings::default(), &outcome(shop(&all(), 7, shift), &all()));
+    assert_eq!(judge_shift([0, 0]), PASS);
+    assert_eq!(judge_shift([1, 0]), ["retries:topic:mails"]);
+    assert_fails(&judge_shift([0, 1]), "value.link = c0ffee-55438, which is not its id");
+}
+
+#[test]
+fn a_time_in_the_same_text_does_not_hide_a_total() {
+    let packed: Model = |applied, time| {
+        let mut state = ledger(&distinct(applied), time);
+        table(&mut state, "sums", [format!(r#"{{"sum": "{}:{}"}}"#, 100 * applied.len(), 1_767_268_800 + time)]);
+        state
+    };
+    assert_eq!(judge(packed, &all()), PASS);
+    assert_fails(&judge(packed, &with_repeat(4)), "sum = 1300, not 1200");
+}
+
+#[test]
+fn a_file_must_keep_its_folder_and_its_random_name() {
+    fn exported(applied: &[usize], path: impl Fn(usize, usize) -> String) -> FinalState {
+        let file = |(position, input): (usize, &usize)| WrittenFile {
+            path: path(position, *input).into(),
+            content: payment(*input).into(),
+            is_synced: true,
+        };
+        let mut state = FinalState::default();
+        state.add_files("", &Vec::from_iter(applied.iter().enumerate().map(file)), &[]);
+        state
+    }
+    let random: Model = |applied, time| exported(applied, |position, _| format!("{time:016x}{position:016x}.json"));
+    assert_eq!(judge(random, &all()), PASS);
+    assert_eq!(judge(random, &with_repeat(4)), ["retries:file:*.json"]);
+
+    let by_tenant: Model = |applied, _| exported(applied, |_, input| format!("t{}/{input}.json", input % PARTITIONS));
+    assert_eq!(judge(by_tenant, &all()), PASS);
+    let run = outcome(exported(&all(), |_, input| format!("t{}/{input}.json", input % 4)), &all());
+    assert_eq!(judge_state(by_tenant, Settings::default(), &run), ["retries:file:*/*.json"]);
+}

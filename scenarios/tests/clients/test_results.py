@@ -10,6 +10,7 @@ import sys
 import pytest
 from trials import EXAMPLES, PROGRAMS, shop_path, trial
 
+SAME = "had the same results as without faults,"
 ORDERS = [sys.executable, PROGRAMS / "orders.py"]
 AT_THIRD_WRITE = 'on = { event = "request", api = "Produce", nth = 3 }'
 AT_THIRD_COMMIT = 'on = { event = "request", api = "OffsetCommit", nth = 3 }'
@@ -53,7 +54,7 @@ def test_an_accepted_request_that_misses_a_topic_is_lost_and_a_refused_one_is_no
     assert again["fingerprint"] == report["fingerprint"]
 
     code, _, text = run(folder, "refusal", *api, "careful")
-    assert code == 0 and "7 accepted inputs reached table orders and topic events" in text
+    assert code == 0 and f"7 accepted inputs {SAME} in table orders and topic events" in text
 
 
 def test_a_check_of_the_user_gets_the_accepted_requests(folder):
@@ -79,7 +80,7 @@ def test_records_go_to_the_subscribed_topic_and_a_repeated_row_fails(folder):
 
 @pytest.mark.parametrize(("mode", "wanted", "phrase"), [
     ("careless", 10, "1 of 8 accepted inputs is missing from the requests to api"),
-    ("careful", 0, "8 accepted inputs reached the requests to api, table orders and topic events"),
+    ("careful", 0, f"8 accepted inputs {SAME} in the requests to api, table orders and topic events"),
 ])
 def test_a_status_of_503_is_no_success(folder, mode, wanted, phrase):
     (folder / "notify.toml").write_text(
@@ -128,7 +129,7 @@ def test_the_tables_of_postgresql_are_read(folder):
     system.write_text(system.read_text().split("[check]")[0])
     (folder / "ids.txt").write_text("".join(f'{{"id": {7310001 + n}}}\n' for n in range(6)))
     code, _, text = run(folder, "calm", "--input", "ids.txt", "--feed", "orders", "--system", system, PATH=shop_path())
-    assert code == 0 and "reached the requests to api, table accounts" in text, text[:2000]
+    assert code == 0 and f"{SAME} in the requests to api, table accounts" in text, text[:2000]
 
 
 def test_a_store_that_cannot_be_read_needs_a_waiver_which_the_system_file_can_hold(folder):
@@ -149,7 +150,7 @@ def test_a_store_that_cannot_be_read_needs_a_waiver_which_the_system_file_can_ho
 
     (folder / "cache.toml").write_text(services + 'flags.waive = ["store:cache"]\n')
     code, _, text = run(folder, "calm", *flags)
-    assert code == 0 and "8 accepted inputs reached table orders" in text, text[:2000]
+    assert code == 0 and f"8 accepted inputs {SAME} in table orders" in text, text[:2000]
 
 
 @pytest.mark.parametrize(("line", "why"), [

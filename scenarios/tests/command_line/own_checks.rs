@@ -47,7 +47,11 @@ fn a_check_is_tried_again_but_an_early_pass_does_not_count() {
 fn a_result_is_compared_with_that_without_faults() {
     let user = user(REFUSAL, "");
     let line = format!("run one.toml --seed 1 {FEED} --expect same-result --");
-    user.sees(&format!("{line} ./copy"), 0, &["20 accepted inputs reached topic out"]);
+    user.sees(
+        &format!("{line} ./copy"),
+        0,
+        &["20 accepted inputs had the same results as without faults, in topic out"],
+    );
     user.sees(&format!("{line} ./copy careless"), 10, &["20 of 20 accepted inputs are missing from topic out"]);
 }
 

@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn a_missing_setting_gets_its_default() {
         let header = json!({ "ports": [9092], "goal": { "feed": { "input": "in" } } });
-        let bytes = FORMAT.seal(&header, &(GoalData::default(), recording().inputs, 5_u64));
+        let bytes = FORMAT.seal(&header, &(GoalData::default(), recording().inputs, 5_u64, None::<()>));
         let feed = crate::Feed { input: "in".to_owned(), ..Default::default() };
         let goal = Goal { input: Some(crate::GoalInput::Records(feed)), ..Goal::default() };
         let plan = ClientSetup { ports: vec![9092], goal, ..ClientSetup::default() };
@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     fn a_newer_version_is_named() {
-        let error = Recording::decode(&sealed_as(&FORMAT, 7, &())).unwrap_err();
-        assert_eq!(error, "it has version 7, but this build reads versions 1 to 6");
+        let error = Recording::decode(&sealed_as(&FORMAT, 8, &())).unwrap_err();
+        assert_eq!(error, "it has version 8, but this build reads versions 1 to 7");
     }
 }

@@ -162,9 +162,10 @@ impl View {
                 wanted: row.fields.get(field).cloned(),
             };
             let changes = Vec::from_iter(fields.into_iter().map(change));
-            // A header can count the attempts too, and a server can answer a repeated request in another way.
+            // A header can count the attempts too, a server can answer a repeated request in another way, and a
+            // restart can begin a new folder.
             let is_harmless = |change: &Change| {
-                ["header", "response"].iter().any(|name| change.field.is_in(name))
+                ["header", "response", "folder"].iter().any(|name| change.field.is_in(name))
                     || wanted.len() > 1 && change.can_record_a_retry(&constants)
             };
             let is_certain = !changes.iter().all(is_harmless);

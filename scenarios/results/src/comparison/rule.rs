@@ -1,15 +1,17 @@
 //! What must be equal in one destination.
 
-use super::difference::{Difference, What};
+use super::difference::{Change, Difference, What};
 use super::numbering::number;
 use super::settings::{Guarantee, Inputs, Settings};
 use super::times;
 use super::view::{View, are_equal, digest};
 use crate::state::{Destination, Field, Form, Kind, Row, is_common, is_random_id};
 use std::collections::{BTreeMap, BTreeSet};
+use xxhash_rust::xxh3::xxh3_128;
 
 /// From this length on, a volatile value is taken for a time or a random id.
 const LONG_VALUE: usize = 16;
+const UUID_DIGITS: usize = 32;
 
 pub(crate) type Rules = BTreeMap<Destination, Rule>;
 
@@ -219,14 +221,18 @@ impl Rule {
     }
 
     /// The repeats that have created something new: a request that was answered with another id, and a line of a file
-    /// with another random id.
+    /// with another random id in its text or its path.
     fn repeats_with_new_ids(&self, wanted: &[&Row], found: &[&Row]) -> Vec<Difference> {
         let is_id = |field: &Field, value: &[u8]| match self.kind {
             Kind::File => !self.all.compares(field) && is_random_id(value),
             _ => field.is_in("response") && field.name().is_some_and(|name| is_created_id(name, value)),
         };
         let subject = |row: &Row| digest(row, |field| self.all.compares(field) && !field.is_in("response"));
-        let ids_of = |row: &Row| digest(row, |field| is_id(field, &row.fields[field]));
+        let ids_of = |row: &Row| {
+            let mut parts = row.context.split(|byte| !byte.is_ascii_hexdigit() && *byte != b'-');
+            let in_path = parts.find(|part| part.len() >= UUID_DIGITS).map_or(0, xxh3_128);
+            in_path ^ digest(row, |field| is_id(field, &row.fields[field]))
+        };
         let [wanted_ids, mut found_ids] = [wanted, found].map(|rows| {
             let mut all = BTreeMap::<u128, BTreeSet<u128>>::new();
             for row in rows.iter().filter(|row| row.inputs().next().is_some() && ids_of(row) != 0) {
@@ -324,6 +330,11 @@ impl Rule {
             let has_losses = differences.iter().any(|difference| difference.what == What::Missing);
             differences.extend(of_keys.into_iter().filter(|difference| !has_losses || difference.what == What::Added));
         }
+        // A server answers the repeat of a PUT with 200 instead of 201.
+        let is_success = |change: &Change| {
+            change.field.is_in("response.status") && change.found.as_ref().is_some_and(|code| code.starts_with(b"2"))
+        };
+        differences.retain(|Difference { what, .. }| !matches!(what, What::Changed(all) if all.iter().all(is_success)));
         if self.has_order {
             differences.extend(self.reordered(&all_wanted, &all_found, inputs));
         }

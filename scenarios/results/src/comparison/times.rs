@@ -11,10 +11,10 @@ const LATER_DAYS: u64 = 2;
 /// Faults delay a result, and midnight can pass meanwhile.
 const DELAY_DAYS: u64 = 1;
 
-/// The latest day in this field for each digest, with its value and its row.
+/// The latest day in this field for each digest, with its value and its row. Any other value counts as 1970.
 fn latest<'a>(view: &View, rows: &[&'a Row], field: &Field) -> BTreeMap<u128, (u64, &'a Bytes, &'a Row)> {
     let cells = rows.iter().filter_map(|row| Some((row.fields.get(field)?, *row)));
-    let mut all = Vec::from_iter(cells.filter_map(|(value, row)| Some((day(value)?, value, row))));
+    let mut all = Vec::from_iter(cells.map(|(value, row)| (day(value).unwrap_or(0), value, row)));
     all.sort_by_key(|(day, ..)| *day);
     all.into_iter().map(|cell| (view.digest(cell.2), cell)).collect()
 }

@@ -10,6 +10,7 @@ use checker::{CheckResult, Requirement};
 use reports::text::counted;
 use reports::{Note, NoteKind, Unverified};
 use sentences::{Report, SHOWN, some};
+use std::collections::BTreeSet;
 
 pub const RESULTS_COMPLETE: &str = "results-complete";
 pub const RESULTS_ONCE: &str = "results-once";
@@ -126,8 +127,12 @@ impl Report<'_> {
             && self.findings.rules.values().any(|rule| rule.is_result)
         {
             let inputs = counted(self.accepted.len() as u64, "accepted input");
-            out.lines
-                .push(format!("{inputs} reached {}, with the same results as without faults.", self.destinations()));
+            out.lines.push(format!("{inputs} had the same results as without faults, in {}.", self.destinations()));
+            let found = BTreeSet::from_iter(self.findings.arrivals.values().flatten());
+            let absent = self.accepted.iter().filter(|input| !found.contains(input)).count();
+            if !found.is_empty() && absent > 0 {
+                out.lines.push(format!("{} not named in any result, with or without faults.", self.of_all(absent)));
+            }
         }
     }
 

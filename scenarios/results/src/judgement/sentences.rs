@@ -2,7 +2,7 @@
 
 use crate::comparison::{Baseline, Difference, Findings, What};
 use crate::outcome::Outcome;
-use crate::state::{Destination, Field, Row, shown};
+use crate::state::{Destination, Field, Kind, Row, shown};
 use bytes::Bytes;
 use reports::Unverified;
 use reports::text::{counted, list, moment};
@@ -75,7 +75,10 @@ impl Report<'_> {
             What::Repeated if !inputs.is_empty() => {
                 format!("{} in {destination} more often than without faults", self.of_all(inputs.len()))
             }
-            _ => format!("{destination} differs from a run without faults: {}", self.describe(differences[0])),
+            _ => {
+                let verb = if [Kind::Endpoint, Kind::Query].contains(&destination.kind) { "differ" } else { "differs" };
+                format!("{destination} {verb} from a run without faults: {}", self.describe(differences[0]))
+            }
         }
     }
 
@@ -110,7 +113,7 @@ impl Report<'_> {
             What::Added => format!("it has an additional row{}", content(&difference.row)),
             What::Repeated => format!("it repeats a row{}", content(&difference.row)),
             What::WrongId(field, id) => {
-                format!("{} has {}, which is not its id", label(), cell(field.name().unwrap_or_default(), id))
+                format!("{} has {}, which is not its id", label(), cell(field.outer_name(), id))
             }
             What::Reordered => format!("the results for {} are in another order", label()),
             What::Split => format!("the records of {} are in several partitions", label()),
@@ -118,11 +121,7 @@ impl Report<'_> {
                 let named = Vec::from_iter(changes.iter().filter(|change| change.field.name().is_some()));
                 let words = changes.iter().filter(|change| named.is_empty() && change.field != Field::Inputs);
                 let parts = named.iter().copied().chain(words).take(SHOWN_FIELDS).map(|change| {
-                    let name = if let Field::Word(name, _) = &change.field {
-                        name
-                    } else {
-                        change.field.name().unwrap_or_default()
-                    };
+                    let name = change.field.outer_name();
                     let found = change
                         .found
                         .as_ref()

@@ -67,7 +67,12 @@ impl FinalState {
             }
 
             // A restart can begin a new file, so only the identifiers in a name count, unless the name is all there is.
+            // A folder with a number in its name can be that of a tenant.
             let mut row = Row { context: path.to_string().into(), ..Row::default() };
+            if let Some((folder, _)) = path.rsplit_once('/').filter(|(folder, _)| !destination.name.starts_with(folder))
+            {
+                row.add("folder", folder.as_bytes());
+            }
             let rows = if file.content.is_empty() && destination.name != path {
                 row.add("path", path.as_bytes());
                 vec![row]

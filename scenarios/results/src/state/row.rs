@@ -32,6 +32,11 @@ impl Field {
         }
     }
 
+    /// The name of this field, or of the text of which it is a word.
+    pub(crate) fn outer_name(&self) -> &str {
+        if let Field::Word(name, _) = self { name } else { self.name().unwrap_or_default() }
+    }
+
     /// Whether this is the named field, or a part of it.
     pub(crate) fn is_in(&self, outer: &str) -> bool {
         let name = if let Field::Word(name, _) = self { Some(name.as_str()) } else { self.name() };
@@ -62,6 +67,11 @@ pub(super) fn as_text(value: &[u8]) -> Option<&str> {
         .filter(|text| !text.contains(|letter: char| letter.is_control() && !letter.is_whitespace()))
 }
 
+/// Whether this is a JSON object in base64. A JSON Web Token has dots between its parts.
+fn is_encoded_json(value: &[u8]) -> bool {
+    value.starts_with(b"eyJ") && !value.contains(&b'.')
+}
+
 impl Row {
     /// Adds a value. JSON becomes one field for each of its leaves.
     pub fn add(&mut self, name: &str, value: &[u8]) {
@@ -76,10 +86,14 @@ impl Row {
         self.insert(name, value);
 
         let is_separator = |letter: char| letter.is_whitespace() || ",;|&=<>\"'/()[]{}".contains(letter);
-        if text.contains(is_separator) {
-            for (index, word) in text.split(is_separator).filter(|word| !word.is_empty()).take(MAX_WORDS).enumerate() {
-                self.fields.insert(Field::Word(name.to_owned(), index), Bytes::copy_from_slice(word.as_bytes()));
-            }
+        let words = text.split(is_separator).flat_map(|word| {
+            let has_clock =
+                word.split(':').skip(1).any(|part| part.bytes().take_while(u8::is_ascii_digit).count() == 2);
+            word.split(move |letter| letter == ':' && !has_clock)
+        });
+        let words = words.filter(|word| !word.is_empty() && word.len() < text.len());
+        for (index, word) in words.take(MAX_WORDS).enumerate() {
+            self.fields.insert(Field::Word(name.to_owned(), index), Bytes::copy_from_slice(word.as_bytes()));
         }
     }
 
@@ -160,7 +174,7 @@ impl Row {
             matches!(field, Field::Named(_))
                 && !field.is_in("header")
                 && value.len() != UUID_BYTES
-                && as_text(value).is_none()
+                && (as_text(value).is_none() || is_encoded_json(value))
         };
         self.fields.iter().filter(is_binary).map(|(field, _)| field)
     }

@@ -217,7 +217,7 @@ fn the_recipe_for_slurm_judges_only_the_campaign_of_its_call() {
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "guests need Linux on x86-64")]
 fn a_run_that_feeds_and_checks_nothing_is_inconclusive_in_every_format_and_counts_no_lost_records() {
-    let user = user("", DROPS_HALF);
+    let user = user("", "PARTITION=0 DISCARD=1 ./copy\nPARTITION=1 DISCARD=1 ./copy\n");
     let printed = |format: &str, command: &str| {
         let trial = user.command(&format!("--format {format} {command} {TOPICS} --feed in --records 20 -- sh app.sh"));
         crate::user::printed(trial, 11)[0].split_whitespace().collect::<Vec<_>>().join(" ")
