@@ -362,7 +362,8 @@ fn an_event_must_have_the_random_id_of_its_row() {
         state
     }
     let model: Model = |applied, time| announced(applied, time, 0);
-    assert_eq!(judge(model, &with_repeat(0)), PASS);
+    assert_eq!(judge(model, &all()), PASS);
+    assert_eq!(judge(model, &with_repeat(0)), ["retries:topic:stored"]);
     let run = outcome(announced(&with_repeat(0), 7, 1), &with_repeat(0));
     assert_fails(
         &judge_state(model, Settings::default(), &run),
@@ -497,9 +498,9 @@ fn a_repeated_request_must_not_create_a_second_resource() {
         }
         state
     }
-    let idempotent: Model = |applied, time| charges(applied, |_, input| format!("ch_{time}x{input}"));
+    let idempotent: Model = |applied, time| charges(applied, |_, input| format!("ch_{time:04}x{input}"));
     assert_eq!(judge(idempotent, &with_repeat(4)), PASS);
-    let careless: Model = |applied, time| charges(applied, |position, _| format!("ch_{time}x{position}"));
+    let careless: Model = |applied, time| charges(applied, |position, _| format!("ch_{time:04}x{position}"));
     assert_eq!(judge(careless, &with_repeat(4)), ["retries:endpoint:bank"]);
 }
 

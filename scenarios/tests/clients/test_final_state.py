@@ -74,7 +74,7 @@ def service(name, *words):
 def test_a_bug_fails_and_the_same_service_without_it_passes(folder, scenario, given, name, bug, phrase):
     command = ["--topic", "retry", "--", *CLASSIC, name]
     code, report = run(folder, scenario, given, *command, bug)
-    assert code == 10 and phrase in report["failure"], report["reasons"]
+    assert code == 10 and phrase in report["failure"].lower(), report["reasons"]
     code, report = run(folder, scenario, given, *command)
     assert code == 0, report["reasons"]
 
