@@ -40,7 +40,7 @@ SERVICES = {
     "bookings": system("bookings", "bookings"),
 }
 # The one waiver that a service needs, by the name of the service.
-WAIVERS = {"audit": "retries:table:audit", "attempts": "retries:table:shipments"}
+WAIVERS = {"audit": "retries:table:audit", "attempts": "retries:table:shipments", "reviews": "retries:table:workers"}
 CHEAP = {"profiles", "balances", "offsets"}
 KILL = 'kill-command = { down = "1s" }'
 
@@ -75,7 +75,7 @@ def test_a_correct_service_passes_after_a_fault(tmp_path, name):
 
     code, report, _ = trial(tmp_path, *run, *SERVICES[name], PATH=shop_path())
     # This fault does not make `attempts` count a second attempt.
-    if name == "audit":
+    if name in WAIVERS and name != "attempts":
         assert code == 11 and f"--waive {WAIVERS[name]}" in json.dumps(report["reasons"]), report
         code, report, _ = trial(tmp_path, *run, *waiver(name), *SERVICES[name], PATH=shop_path())
     assert code == 0, (report.get("failure"), report.get("reasons"))

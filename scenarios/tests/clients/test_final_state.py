@@ -19,6 +19,8 @@ STEPS = {
     "kill": ['on = { event = "response", api = "OffsetCommit" }\nkill-command = { down = "1s" }'],
     "refusal": ['on = { event = "request", api = "Produce", nth = 3 }\nrefuse-requests = { api = "Produce", error = "UNKNOWN_SERVER_ERROR" }'],
 }
+# The third record is the last of its key, so a late repeat of it changes no order.
+STEPS["early-refusal"] = [STEPS["refusal"][0].replace("nth = 3", "nth = 2")]
 TOKENS = [f"MADEUP2{n}abcdefghijkl" for n in range(6)]
 URL = "http://localhost:8080/orders"
 
@@ -63,7 +65,7 @@ def service(name, *words):
 
 @pytest.mark.parametrize(("scenario", "given", "name", "bug", "phrase"), [
     ("lost-commit", "payments", "ledger", "double", "table sums differs from a run without faults: account-"),
-    long("refusal", "payments", "tracker", "later", "topic steps differs from a run without faults"),
+    long("early-refusal", "payments", "tracker", "later", "topic steps differs from a run without faults"),
     long("refusal", "payments", "retry", "drops", "missing from topic invoices"),
     ("refusal", "request", "api", "dual-write", "1 request that was not accepted is in table orders, but missing from topic orders"),
     long("refusal", "request", "api", "stays-broken", "accepts no new request after the faults"),
