@@ -376,7 +376,7 @@ fn a_later_record_excuses_an_intermediate_total_but_not_another_event() {
     let totals: Model = |applied, _| {
         let mut state = FinalState::default();
         applied.first().into_iter().for_each(|_| {
-            record(&mut state, "out", Some("all"), &format!(r#"{{"type": "Total", "n": {}}}"#, applied.len()))
+            record(&mut state, "out", Some("all"), &format!(r#"{{"type": "Total", "n": {}}}"#, applied.len()));
         });
         state
     };
@@ -439,7 +439,7 @@ fn a_lost_get_request_prevents_a_pass() {
     let model: Model = |applied, time| {
         let mut state = ledger(&all(), time);
         applied.iter().for_each(|input| {
-            state.add_request("sms", format!("GET /send?text=payment-{input} HTTP/1.1\r\n\r\n").as_bytes(), b"")
+            state.add_request("sms", format!("GET /send?text=payment-{input} HTTP/1.1\r\n\r\n").as_bytes(), b"");
         });
         state
     };

@@ -81,7 +81,7 @@ pub(crate) fn add_dumps(clients: &ExternalClients, exit: &Exit) {
         let part = parts.next().unwrap_or_default();
         match part.iter().position(|byte| *byte == FAILURE) {
             _ if output.len() as u64 > clients.plan.max_bytes => {
-                state.add_unreadable(service, "its dump is larger than --max-size")
+                state.add_unreadable(service, "its dump is larger than --max-size");
             }
             Some(start) => {
                 let error = String::from_utf8_lossy(&part[start + 1..]);

@@ -331,7 +331,7 @@ impl Case<'_> {
                 Ok(trial) if trial.differences.is_empty() => return (trial, None),
                 Ok(trial) => trials.push(trial),
                 Err(_) if is_whole => {
-                    trials.push(Trial { differences: direct.differences.clone(), rules: direct.rules.clone() })
+                    trials.push(Trial { differences: direct.differences.clone(), rules: direct.rules.clone() });
                 }
                 Err(why) => doubt = Some(format!("the requests that took effect could not be repeated: {why}")),
             }
