@@ -13,9 +13,9 @@ type Place = (Destination, Field);
 pub(super) struct References {
     /// Each id in these fields is that of a row in one of the other places. Two sequences can have the same numbers.
     targets: BTreeMap<Place, Vec<Place>>,
-    /// These fields refer to the same row of these places in all runs.
+    /// For each field with ids, the places in which it refers to the same rows in all runs without faults.
     same_rows: BTreeMap<Place, Vec<Place>>,
-    /// These fields have another number in each row, and none below this one.
+    /// The least number of each field that has a different number in every row.
     sequences: BTreeMap<Place, i64>,
 }
 

@@ -30,7 +30,7 @@ pub(crate) struct Findings {
 /// Returns a schedule for the position of each input's first row.
 type Order<'a> = &'a dyn Fn(&BTreeMap<usize, usize>) -> Schedule;
 
-/// One run that is judged.
+/// The run under judgement, with the baseline and the experiments that can explain its differences.
 struct Case<'a> {
     baseline: &'a Baseline,
     run: &'a Outcome,

@@ -15,7 +15,7 @@ pub struct Variation {
     pub pace: Pace,
     /// The state is not read before this time of the run.
     pub read_at: Duration,
-    /// These are read even if no client connects, as happens without input.
+    /// The servers that are read even if no client connects, as happens without input.
     pub servers: Servers,
 }
 
@@ -26,9 +26,9 @@ pub enum Pace {
     AsGiven,
     /// All inputs at another rate, which changes how they are batched and how partitions interleave.
     Other,
-    /// These inputs in this order, at the given rate. The run has an outcome even if it does not pass.
+    /// Only the listed inputs, in order and at the given rate. The run has an outcome even if it does not pass.
     Only(Vec<usize>),
-    /// These inputs one after the other, none before its time. The times count from when the application is ready.
+    /// The listed inputs one by one, none before its time. The times count from when the application is ready.
     Schedule(Vec<(usize, Duration)>),
 }
 

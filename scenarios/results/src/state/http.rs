@@ -8,7 +8,7 @@ use std::io::Read;
 
 const MAX_HEADERS: usize = 200;
 const MAX_INFLATED_BYTES: u64 = 64 << 20;
-/// These describe the connection and the encoding, and not what a request means.
+/// The headers that describe the connection and the encoding, and not what a request means.
 const TRANSPORT_HEADERS: [&str; 5] = ["host", "connection", "content-length", "transfer-encoding", "expect"];
 /// The paths on which OpenTelemetry, Zipkin, Jaeger, Loki and Prometheus receive their data.
 const TELEMETRY: [&str; 8] = [
